@@ -47,17 +47,17 @@ func ExampleGuard_Stat() {
 	// Output: 8 report 1 <nil>
 }
 
-// Walk leaves out tombstones and s3fence's own objects.
+// Walk leaves out  s3fence's own objects.
 func ExampleGuard_Walk() {
 	local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
 	g := guard.New(local.Store("bucket"), nil)
-	s, _ := g.OpenSession(ctx, local, "report", nil)
+	tok, _ := g.Issue(ctx, local, "report")
 	for _, key := range []string{"a.csv", "b.csv", "c.csv"} {
-		_, _ = s.Put(ctx, key, guard.Bytes([]byte(key)), nil)
+		_, _ = g.Put(ctx, tok, key, guard.Bytes([]byte(key)), nil)
 	}
-	_, _ = s.Delete(ctx, "b.csv", nil)
+	_, _ = g.Delete(ctx, tok, "b.csv", &guard.DeleteOptions{Sequence: 2})
 
 	for info, err := range g.Walk(ctx, "", nil) {
 		fmt.Println(info.Key, err)

@@ -15,7 +15,8 @@ func ExampleGuard_OpenSession() {
 	defer remove()
 	ctx := context.Background()
 	g := guard.New(local.Store("bucket"), nil)
-	defer g.Release(ctx) // in an exclusive scope, the next run would otherwise wait for minutes
+	defer g.Release(ctx) // the next run would otherwise wait for minutes
+	exclusive(g, local, "report")
 	s, err := g.OpenSession(ctx, local, "report", nil)
 	if err != nil {
 		panic(err)
@@ -35,6 +36,7 @@ func ExampleGuard_ResumeSession() {
 	defer remove()
 	ctx := context.Background()
 	g := guard.New(local.Store("bucket"), nil)
+	exclusive(g, local, "report")
 	owner, _ := g.OpenSession(ctx, local, "report", nil)
 	text := owner.Token().String()
 
@@ -43,20 +45,22 @@ func ExampleGuard_ResumeSession() {
 		panic(err)
 	}
 	other := guard.New(local.Store("bucket"), nil)
-	helper, _ := other.ResumeSession(ctx, tok, &guard.SessionOptions{NoClaim: true}) // the owner has claimed the scope
+	defer other.Release(ctx)
+	helper, _ := other.ResumeSession(ctx, tok, nil)
 	res, err := helper.Put(ctx, "part-7.csv", guard.Bytes([]byte("berlin,3")), nil)
 	fmt.Println(res.Outcome, res.Record.Number, err)
 	// Output: created 1 <nil>
 }
 
-// A claim shuts older owners out of keys that the new one has not written.
+// A claim fences out older owners, also at keys that the new one has not written.
 func ExampleGuard_Claim() {
 	local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
 	g := guard.New(local.Store("bucket"), nil)
-	older, _ := g.Issue(ctx, local, "report")
-	newer, _ := g.Issue(ctx, local, "report")
+	exclusive(g, local, "report")
+	older, _ := local.Issue(ctx, "report") // Guard.Issue would claim the scope
+	newer, _ := local.Issue(ctx, "report")
 
 	if _, err := g.Claim(ctx, newer, nil); err != nil {
 		panic(err)
@@ -119,9 +123,8 @@ func ExampleObserver() {
 	local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
-	tok, _ := local.Issue(ctx, "report")
-
-	g := guard.New(local.Store("bucket"), &guard.Options{Observer: printer{}})
+	tok, _ := guard.New(local.Store("bucket"), nil).Issue(ctx, local, "report")
+	g := guard.New(local.Store("bucket"), &guard.Options{Observer: printer{}, Issuer: local})
 	_, _ = g.Put(ctx, tok, "today.csv", guard.Bytes([]byte("berlin,3")), nil)
 	// Output: put s3://bucket/today.csv created <nil>
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // A nightly job in an exclusive scope. The owner of the first night wakes up after the second.
-func Example() {
+func Example_exclusiveScope() {
 	check := func(err error) {
 		if err != nil {
 			panic(err)
@@ -42,7 +42,7 @@ func Example() {
 	check(err)
 	_, err = tuesday.Delete(ctx, "reports/monday.csv", nil)
 	check(err)
-	_, err = g.Stat(ctx, "reports/monday.csv") // it would find a tombstone
+	_, err = g.Stat(ctx, "reports/monday.csv")
 	fmt.Println("really deleted:", errors.Is(err, guard.ErrNotFound))
 
 	_, err = monday.Put(ctx, "reports/_SUCCESS", guard.Bytes(nil), nil)
@@ -53,7 +53,7 @@ func Example() {
 }
 
 // The paused writer in a shared scope: it took its token first but writes last.
-func Example_sharedScope() {
+func Example() {
 	dir, err := os.MkdirTemp("", "s3fence-example-*")
 	if err != nil {
 		panic(err)
@@ -67,9 +67,8 @@ func Example_sharedScope() {
 
 	ctx := context.Background()
 	g := guard.New(local.Store("reports"), nil)
-	defer g.Release(ctx)                            // in an exclusive scope, the next run would otherwise wait for minutes
-	paused, _ := local.Issue(ctx, "nightly/report") // the lease's holder, about to pause
-	newer, _ := local.Issue(ctx, "nightly/report")  // whoever took over
+	paused, _ := g.Issue(ctx, local, "nightly/report") // the lease's holder, about to pause
+	newer, _ := g.Issue(ctx, local, "nightly/report")  // whoever took over
 
 	res, err := g.Put(ctx, newer, "today.csv", guard.Bytes([]byte("new")), nil)
 	fmt.Println(res.Outcome, err)
@@ -96,5 +95,12 @@ func embedded() (local *localstack.Local, remove func()) {
 	return local, func() {
 		local.Close()
 		os.RemoveAll(dir)
+	}
+}
+
+// exclusive creates an exclusive scope that owns the bucket, as s3fence init --exclusive does.
+func exclusive(g *guard.Guard, local *localstack.Local, scope string) {
+	if _, err := issuer.InitExclusive(context.Background(), g, local, scope, issuer.ExclusiveOptions{Owns: []string{"s3://bucket/"}}); err != nil {
+		panic(err)
 	}
 }

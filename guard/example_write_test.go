@@ -16,7 +16,6 @@ func ExampleGuard_Put() {
 	defer remove()
 	ctx := context.Background()
 	g := guard.New(local.Store("bucket"), nil)
-	defer g.Release(ctx) // in an exclusive scope, the next run would otherwise wait for minutes
 	tok, _ := g.Issue(ctx, local, "report")
 	var id guard.WriteID
 	rand.Read(id[:])
@@ -26,7 +25,7 @@ func ExampleGuard_Put() {
 		res, err := g.Put(ctx, tok, "today.csv", guard.Bytes([]byte("berlin,3")), opts)
 		fmt.Println(res.Outcome, err)
 	}
-	// Another write to the key needs a higher number or sequence, which a Session supplies.
+	// Another write to the key needs a higher number or sequence.
 	_, err := g.Put(ctx, tok, "today.csv", guard.Bytes([]byte("berlin,4")), nil)
 	fmt.Println(errors.Is(err, guard.ErrReplayed))
 	// Output:
@@ -40,7 +39,6 @@ func ExampleGuard_PutStream() {
 	defer remove()
 	ctx := context.Background()
 	g := guard.New(local.Store("bucket"), nil)
-	defer g.Release(ctx) // in an exclusive scope, the next run would otherwise wait for minutes
 	tok, _ := g.Issue(ctx, local, "backup")
 
 	res, err := g.PutStream(ctx, tok, "dump.sql", strings.NewReader("of any length"), nil)
@@ -48,7 +46,7 @@ func ExampleGuard_PutStream() {
 	// Output: created 13 <nil>
 }
 
-// In a shared scope, a tombstone keeps a late writer from bringing the object back.
+// In a shared scope, the key's item keeps a stale writer from bringing the object back.
 func ExampleGuard_Delete() {
 	local, remove := embedded()
 	defer remove()

@@ -1,7 +1,6 @@
 package guard_test
 
 import (
-	"errors"
 	"reflect"
 	"testing"
 
@@ -34,11 +33,12 @@ func (renamed) URL(string) string { return "s3://other/" }
 func TestWrapperOfAStoreIsBypassed(t *testing.T) {
 	local, remove := embedded()
 	defer remove()
-	session, err := guard.New(renamed{local.Store("bucket")}, nil).OpenSession(t.Context(), local, "scope", nil)
+	g := guard.New(renamed{local.Store("bucket")}, nil)
+	tok, err := g.Issue(t.Context(), local, "scope")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if res, err := session.Put(t.Context(), "key", guard.Bytes(nil), nil); err != nil || res.URL != "s3://bucket/key" {
+	if res, err := g.Put(t.Context(), tok, "key", guard.Bytes(nil), nil); err != nil || res.URL != "s3://bucket/key" {
 		t.Errorf("wrote to %s: %v", res.URL, err)
 	}
 }
@@ -52,12 +52,11 @@ func TestAdopt(t *testing.T) {
 		t.Fatal(err)
 	}
 	g := guard.New(store, nil)
+	defer g.Release(ctx)
+	exclusive(g, local, "scope")
 	tok, err := g.Issue(ctx, local, "scope")
 	if err != nil {
 		t.Fatal(err)
-	}
-	if _, err := g.Put(ctx, tok, "key", guard.Bytes(nil), nil); !errors.Is(err, guard.ErrUnfenced) {
-		t.Errorf("Put: %v", err)
 	}
 	if res, err := g.Adopt(ctx, tok, "key", nil); err != nil || res.Outcome != guard.Adopted {
 		t.Errorf("Adopt: %s, %v", res.Outcome, err)

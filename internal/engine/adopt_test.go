@@ -1,7 +1,6 @@
 package engine_test
 
 import (
-	"context"
 	"crypto/md5"
 	"encoding/base64"
 	"errors"
@@ -80,21 +79,20 @@ func TestAdopt(t *testing.T) {
 	} {
 		m := mems3.New()
 		before := theirs(t, m, "k", body)
-		_, err := newGuard(m).Put(t.Context(), token(t, 5), "k", engine.Bytes(nil), kms)
-		wantRefusal(t, err, engine.ErrUnfenced)
-		if res := mustAdopt(t, newGuard(m), 5, "k", &engine.AdoptOptions{DryRun: true}); res.Outcome != engine.Adopted || stand(t, m, "k").ETag != before.ETag {
+
+		if res := mustAdopt(t, newOwner(m), 5, "k", &engine.AdoptOptions{DryRun: true}); res.Outcome != engine.Adopted || stand(t, m, "k").ETag != before.ETag {
 			t.Errorf("%s, dry run: %+v", name, res)
 		}
-		res := mustAdopt(t, newGuard(m), 5, "k", nil)
-		if res.Outcome != engine.Adopted || res.Bytes != int64(len(body)) || res.Record.Number != 5 || (res.ETagKind == engine.ETagSalted) != (len(body) >= 6<<20) {
+		res := mustAdopt(t, newOwner(m), 5, "k", nil)
+		if res.Outcome != engine.Adopted || res.Bytes != int64(len(body)) || res.Record.Number != 5 || !strings.HasSuffix(res.ETag, "-1") != (len(body) >= 6<<20) {
 			t.Errorf("%s: %+v", name, res)
 		}
 		kept(t, m, "k", body, before)
-		if res := mustAdopt(t, newGuard(m), 4, "k", nil); res.Outcome != engine.AlreadyFenced || res.Previous.Number != 5 {
+		if res := mustAdopt(t, newOwner(m), 4, "k", nil); res.Outcome != engine.AlreadyFenced || res.Previous.Number != 5 {
 			t.Errorf("%s, again: %+v", name, res)
 		}
 		// It is under the guard now.
-		_, err = newGuard(m).Put(t.Context(), token(t, 4), "k", engine.Bytes(nil), kms)
+		_, err := newGuard(m).Put(t.Context(), token(t, 4), "k", engine.Bytes(nil), kms)
 		wantRefusal(t, err, engine.ErrStale)
 		mustPut(t, newGuard(m), 6, "k", "six", kms)
 	}
@@ -120,50 +118,30 @@ func TestAdoptOfASmallUpload(t *testing.T) {
 	if !strings.HasSuffix(strings.Trim(before.ETag, `"`), "-1") {
 		t.Fatalf("ETag %s", before.ETag)
 	}
-	mustAdopt(t, newGuard(m), 5, "k", nil)
+	mustAdopt(t, newOwner(m), 5, "k", nil)
 	kept(t, m, "k", "small", before)
 }
 
 func TestAdoptNothing(t *testing.T) {
 	m := mems3.New()
-	if _, err := newGuard(m).Adopt(t.Context(), token(t, 5), "k", nil); !errors.Is(err, engine.ErrNotFound) {
+	if _, err := newOwner(m).Adopt(t.Context(), ownerToken(t, 5), "k", nil); !errors.Is(err, engine.ErrNotFound) {
 		t.Errorf("%v", err)
 	}
 }
 
-// Moving an object from one counter to another replaces it, so the ETag rule holds.
 func TestAdoptFromAnotherIssuer(t *testing.T) {
-	old := engine.IssuerID{9}
-	tok, err := engine.NewToken(old, "old/scope", 90)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, tt := range []struct {
-		body   string
-		sse    string
-		reason engine.Reason
-	}{{"small", "", engine.ErrRepeatableETag}, {"small", "aws:kms", ""}, {strings.Repeat("x", 6<<20), "", ""}} {
+	old := engine.Record{Issuer: engine.IssuerID{9}, Scope: "old/scope", Number: 90, Sequence: 1, State: engine.Live}
+	for _, tt := range []struct{ body, sse string }{{"small", ""}, {"small", "aws:kms"}, {strings.Repeat("x", 6<<20), ""}} {
 		m := mems3.New()
-		if _, err := newGuard(m).Put(t.Context(), tok, "k", engine.Bytes([]byte(tt.body)), &engine.PutOptions{Tags: map[string]string{"team": "red"}}); err != nil {
-			t.Fatal(err)
-		}
+		theirs(t, m, "k", tt.body)
+		m.SetMetadata("k", engine.RecordKey, old.String())
 		before := stand(t, m, "k")
-		_, err := newGuard(m).Adopt(t.Context(), token(t, 5), "k", nil)
-		wantRefusal(t, err, engine.ErrScopeMismatch)
-		_, err = newGuard(m).Adopt(t.Context(), token(t, 5), "k", &engine.AdoptOptions{From: engine.IssuerID{8}})
-		wantRefusal(t, err, engine.ErrScopeMismatch)
-		_, err = newGuard(m).Adopt(t.Context(), token(t, 5), "k", &engine.AdoptOptions{From: old, SSE: tt.sse})
-		if tt.reason != "" {
-			wantRefusal(t, err, tt.reason)
-			continue
+		for _, other := range []engine.IssuerID{{}, {8}} {
+			_, err := newOwner(m).Adopt(t.Context(), ownerToken(t, 5), "k", &engine.AdoptOptions{From: other})
+			wantRefusal(t, err, engine.ErrScopeMismatch)
 		}
-		if err != nil {
-			t.Error(err)
-			continue
-		}
+		mustAdopt(t, newOwner(m), 5, "k", &engine.AdoptOptions{From: old.Issuer, SSE: tt.sse})
 		kept(t, m, "k", tt.body, before)
-		_, err = newGuard(m).Put(t.Context(), tok, "k", engine.Bytes(nil), kms)
-		wantRefusal(t, err, engine.ErrScopeMismatch)
 	}
 }
 
@@ -177,12 +155,12 @@ func TestAdoptOvertaken(t *testing.T) {
 			if o == op && !overtaken {
 				overtaken = true
 				m.Before = nil
-				mustAdopt(t, newGuard(m), 7, "k", nil)
+				mustAdopt(t, newOwner(m), 7, "k", nil)
 				mustPut(t, newGuard(m), 8, "k", "eight", kms)
 			}
 			return nil
 		}
-		res, err := newGuard(m).Adopt(t.Context(), token(t, 6), "k", nil)
+		res, err := newOwner(m).Adopt(t.Context(), ownerToken(t, 6), "k", nil)
 		if err != nil || res.Outcome != engine.AlreadyFenced || res.Previous.Number != 8 || m.Body("k") != "eight" || !overtaken {
 			t.Errorf("%s: %+v, %v, holds %q", op, res, err, m.Body("k"))
 		}
@@ -197,11 +175,11 @@ func TestAdoptTwice(t *testing.T) {
 	m.Before = func(o, key string) error {
 		if o == "complete" {
 			m.Before = nil
-			mustAdopt(t, newGuard(m), 6, "k", nil)
+			mustAdopt(t, newOwner(m), 6, "k", nil)
 		}
 		return nil
 	}
-	res, err := newGuard(m).Adopt(t.Context(), token(t, 7), "k", nil)
+	res, err := newOwner(m).Adopt(t.Context(), ownerToken(t, 7), "k", nil)
 	if err != nil || res.Outcome != engine.AlreadyFenced || res.Previous.Number != 6 {
 		t.Errorf("%+v, %v", res, err)
 	}
@@ -247,7 +225,7 @@ func TestAdoptLostAnswers(t *testing.T) {
 		m := mems3.New()
 		before := theirs(t, m, "k", "theirs")
 		tt.hook(m)
-		res, err := newGuard(m).Adopt(t.Context(), token(t, 5), "k", nil)
+		res, err := newOwner(m).Adopt(t.Context(), ownerToken(t, 5), "k", nil)
 		if !tt.check(res, err) {
 			t.Errorf("%s: %+v, %v", tt.name, res, err)
 		}
@@ -263,119 +241,11 @@ func TestAdoptLostAnswers(t *testing.T) {
 	}
 }
 
-// Whether the ETag could come back is decided by the encryption that the object
-// keeps, not by the bucket's.
-func TestAdoptETagOfTheObjectsEncryption(t *testing.T) {
-	other := engine.IssuerID{8}
-	tok, err := engine.NewToken(other, testScope, 9)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, tt := range []struct{ bucket, object string }{{"aws:kms", "AES256"}, {"", "aws:kms"}} {
-		m := mems3.New()
-		m.Bucket.DefaultSSE = tt.bucket
-		if _, err := newGuard(m).Put(t.Context(), tok, "k", engine.Bytes([]byte("x")), &engine.PutOptions{SSE: tt.object}); err != nil {
-			t.Fatal(err)
-		}
-		res, err := newGuard(m).Adopt(t.Context(), token(t, 5), "k", &engine.AdoptOptions{From: other})
-		if tt.object == "aws:kms" {
-			if err != nil || res.Outcome != engine.Adopted || res.ETagKind != engine.ETagUnique {
-				t.Errorf("%+v: %+v, %v", tt, res, err)
-			}
-			continue
-		}
-		wantRefusal(t, err, engine.ErrRepeatableETag)
-	}
-}
-
-// An object deleted without the guard is restored above every number that it had.
-func TestAdoptRecover(t *testing.T) {
-	m := mems3.New()
-	m.Bucket.Versioning = engine.VersioningOn
-	mustPut(t, newGuard(m), 5, "k", "five", &engine.PutOptions{Tags: map[string]string{"team": "red"}})
-	mustPut(t, newGuard(m), 7, "k", "seven", &engine.PutOptions{SSE: "aws:kms", Tags: map[string]string{"team": "red"}})
-	m.Remove("k")
-	back := &engine.AdoptOptions{Recover: true}
-	_, err := newGuard(m).Adopt(t.Context(), token(t, 8), "k", nil)
-	wantRefusal(t, err, engine.ErrFenceLost)
-	for n, reason := range map[int64]engine.Reason{6: engine.ErrStale, 7: engine.ErrReplayed} {
-		_, err := newGuard(m).Adopt(t.Context(), token(t, n), "k", back)
-		wantRefusal(t, err, reason)
-	}
-	res := mustAdopt(t, newGuard(m), 8, "k", back)
-	if res.Outcome != engine.Adopted || res.Previous.Number != 7 || m.Body("k") != "seven" {
-		t.Errorf("%+v, %q", res, m.Body("k"))
-	}
-	mustPut(t, newGuard(m), 9, "k", "nine", kms)
-	if res := mustAdopt(t, newGuard(m), 10, "k", back); res.Outcome != engine.AlreadyFenced {
-		t.Errorf("nothing to recover: %+v", res)
-	}
-
-	// An older version restored over a newer one.
-	five := engine.Record{Issuer: testIssuer, Scope: testScope, Number: 5, Sequence: 1, WriteID: engine.WriteID{5}, State: engine.Live}
-	m.Overwrite("k", "five", map[string]string{engine.RecordKey: five.String()})
-	_, err = newGuard(m).Adopt(t.Context(), token(t, 8), "k", &engine.AdoptOptions{Recover: true, SSE: "aws:kms"})
-	wantRefusal(t, err, engine.ErrStale)
-	_, err = newGuard(m).Adopt(t.Context(), token(t, 10), "k", back)
-	wantRefusal(t, err, engine.ErrRepeatableETag)
-	if res := mustAdopt(t, newGuard(m), 10, "k", &engine.AdoptOptions{Recover: true, SSE: "aws:kms"}); res.Outcome != engine.Adopted || m.Body("k") != "five" {
-		t.Errorf("%+v, %q", res, m.Body("k"))
-	}
-	_, err = newGuard(m).Put(t.Context(), token(t, 9), "k", engine.Bytes(nil), kms)
-	wantRefusal(t, err, engine.ErrStale)
-}
-
-// A guard that has written the key notices what a fresh one can't.
-func TestSetBackIsNoticed(t *testing.T) {
-	m := mems3.New()
-	m.Bucket.Versioning = engine.VersioningOn
-	g := newGuard(m)
-	mustPut(t, g, 5, "k", "five", nil)
-	mustPut(t, g, 7, "k", "seven", kms)
-	five := engine.Record{Issuer: testIssuer, Scope: testScope, Number: 5, Sequence: 1, WriteID: engine.WriteID{5}, State: engine.Live}
-	m.Overwrite("k", "five", map[string]string{engine.RecordKey: five.String()})
-	for _, n := range []int64{6, 8} {
-		_, err := g.Put(t.Context(), token(t, n), "k", engine.Bytes(nil), kms)
-		if r := wantRefusal(t, err, engine.ErrFenceLost); r.Held.Number != 7 {
-			t.Errorf("%+v", r)
-		}
-	}
-	m.Bucket.Versioning = engine.VersioningOff // no versions to check: a higher number repairs it
-	g = newGuard(m)
-	mustPut(t, g, 9, "o", "nine", kms)
-	m.Overwrite("o", "five", map[string]string{engine.RecordKey: five.String()})
-	_, err := g.Put(t.Context(), token(t, 8), "o", engine.Bytes(nil), kms)
-	wantRefusal(t, err, engine.ErrFenceLost)
-	mustPut(t, g, 10, "o", "ten", kms)
-}
-
 func TestAdoptMetadataTooLarge(t *testing.T) {
 	m := mems3.New()
 	m.Overwrite("k", "x", map[string]string{"big": strings.Repeat("x", 1990)})
-	if _, err := newGuard(m).Adopt(t.Context(), token(t, 5), "k", nil); !errors.Is(err, engine.ErrInvalid) || m.Body("k") != "x" {
+	if _, err := newOwner(m).Adopt(t.Context(), ownerToken(t, 5), "k", nil); !errors.Is(err, engine.ErrInvalid) || m.Body("k") != "x" {
 		t.Errorf("%v", err)
-	}
-}
-
-// In a versioned bucket, adopting an unguarded write on top of a fenced version requires a
-// number above that version's.
-func TestAdoptOverFencedVersion(t *testing.T) {
-	m := mems3.New()
-	m.Bucket.Versioning = engine.VersioningOn
-	mustPut(t, newGuard(m), 69, "k", "fenced", nil)
-	m.Overwrite("k", "around", nil)
-	if _, err := newGuard(m).Adopt(t.Context(), token(t, 68), "k", nil); !errors.Is(err, engine.ErrStale) {
-		t.Errorf("with 68: %v", err)
-	}
-	if _, err := newGuard(m).Adopt(t.Context(), token(t, 69), "k", nil); !errors.Is(err, engine.ErrReplayed) {
-		t.Errorf("with 69: %v", err)
-	}
-	// The same bytes may have been adopted before, with the same ETag.
-	if _, err := newGuard(m).Adopt(t.Context(), token(t, 70), "k", nil); !errors.Is(err, engine.ErrRepeatableETag) {
-		t.Errorf("with 70: %v", err)
-	}
-	if res, err := newGuard(m).Adopt(t.Context(), token(t, 70), "k", &engine.AdoptOptions{SSE: "aws:kms"}); err != nil || res.Outcome != engine.Adopted {
-		t.Errorf("with 70: %+v, %v", res, err)
 	}
 }
 
@@ -383,7 +253,7 @@ func TestAdoptOverFencedVersion(t *testing.T) {
 func TestAdoptInvalidIsFinal(t *testing.T) {
 	m := mems3.New()
 	m.Overwrite("k", "x", map[string]string{"long": strings.Repeat("x", 1950)})
-	res, err := newGuard(m).Adopt(t.Context(), token(t, 1), "k", nil)
+	res, err := newOwner(m).Adopt(t.Context(), ownerToken(t, 1), "k", nil)
 	if !errors.Is(err, engine.ErrInvalid) || errors.Is(err, engine.ErrOutcomeUnknown) || res.Requests > 4 {
 		t.Errorf("%+v, %v", res, err)
 	}
@@ -391,9 +261,7 @@ func TestAdoptInvalidIsFinal(t *testing.T) {
 
 // A dry run refuses what the real one would, as far as reads can show.
 func TestAdoptDryRun(t *testing.T) {
-	limited := engine.Options{Profile: func(context.Context) (engine.Profile, error) {
-		return engine.Profile{Pass: true, Limits: []string{"multipart-if-match"}}, nil
-	}}
+	limited := engine.Options{Profile: passingWith(engine.Profile{Limits: []string{"multipart-if-match"}})}
 	metadata := func(v string) engine.Headers { return engine.Headers{Metadata: map[string]string{"owner": v}} }
 	for name, tt := range map[string]struct {
 		headers engine.Headers
@@ -429,7 +297,7 @@ func TestAdoptDryRun(t *testing.T) {
 		}
 		var texts []string
 		for _, dry := range []bool{true, false} {
-			_, err := engine.New(m, &tt.opts).Adopt(t.Context(), token(t, 5), "k", &engine.AdoptOptions{DryRun: dry})
+			_, err := owning(m, tt.opts).Adopt(t.Context(), ownerToken(t, 5), "k", &engine.AdoptOptions{DryRun: dry})
 			if !errors.Is(err, tt.want) || !strings.Contains(err.Error(), tt.says) {
 				t.Fatalf("%s, dry run %t: %v", name, dry, err)
 			}
@@ -453,9 +321,7 @@ func TestAdoptionFollowsTheObjectsState(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := limitedGuard(m).Delete(t.Context(), tok, "k", &engine.DeleteOptions{Absent: true}); err != nil {
-			t.Fatal(err)
-		}
+		plantTombstone(m, tok, "k")
 		text := "live"
 		lost := error(nil)
 		if sameContent { // the ETag stays, so only a failure makes the adoption observe again
@@ -470,7 +336,7 @@ func TestAdoptionFollowsTheObjectsState(t *testing.T) {
 			m.Overwrite("k", text, nil)
 			return lost
 		}
-		g := limitedGuard(m)
+		g := newOwner(m)
 		mustAdopt(t, g, 1, "k", &engine.AdoptOptions{From: retired.Issuer})
 		if _, _, err := g.Get(t.Context(), "k", nil); err != nil || m.Body("k") != text {
 			t.Errorf("got %q, %v; want %q", m.Body("k"), err, text)

@@ -24,13 +24,12 @@ const factMaxAge = time.Minute
 type fact[T any] struct {
 	known  atomic.Pointer[T]
 	at     atomic.Pointer[time.Time] // when the fetch of known began
-	asking gate
-	failed atomic.Pointer[error] // the error of the last fetch that failed
+	asking *jointCall
 	// warned: the user was warned about the value.
 	warned atomic.Bool
 }
 
-func newFact[T any]() fact[T] { return fact[T]{asking: make(gate, 1)} }
+func newFact[T any]() fact[T] { return fact[T]{asking: newJointCall()} }
 
 // fresh returns the fact, or nil if it must be fetched.
 func (f *fact[T]) fresh() *T {
@@ -43,46 +42,22 @@ func (f *fact[T]) fresh() *T {
 // get returns the fact, fetching it if necessary. After an error it calls pause, and retries
 // unless pause fails.
 func (f *fact[T]) get(ctx context.Context, pause func(context.Context, error) error, ask func(context.Context) (T, error)) (*T, error) {
-	for {
-		if v := f.fresh(); v != nil {
-			return v, nil
-		}
-		failedBefore := f.failed.Load()
-		unlock, err := f.asking.lock(ctx)
-		if err != nil {
-			return nil, err
-		}
-		v, err := func() (*T, error) {
-			defer unlock()
-			return f.fetch(ctx, failedBefore, ask)
-		}()
+	fetch := func() error {
+		at := time.Now()
+		v, err := ask(ctx)
 		if err == nil {
-			return v, nil
+			f.known.Store(&v)
+			f.at.Store(&at)
+		}
+		return err
+	}
+	for {
+		err := f.asking.do(ctx, func() bool { return f.fresh() != nil }, fetch)
+		if err == nil {
+			return f.known.Load(), nil
 		}
 		if err := pause(ctx, err); err != nil {
 			return nil, err
 		}
 	}
-}
-
-// fetch makes one attempt, unless another call has made one while the caller waited for asking. Calls share a
-// failure too, or they would use up their retries one after another.
-func (f *fact[T]) fetch(ctx context.Context, failedBefore *error, ask func(context.Context) (T, error)) (*T, error) {
-	if v := f.fresh(); v != nil {
-		return v, nil
-	}
-	if failed := f.failed.Load(); failed != failedBefore {
-		return nil, *failed
-	}
-	at := time.Now()
-	v, err := ask(ctx)
-	if err != nil {
-		if ctx.Err() == nil {
-			f.failed.Store(&err)
-		}
-		return nil, err
-	}
-	f.known.Store(&v)
-	f.at.Store(&at)
-	return &v, nil
 }

@@ -19,9 +19,4 @@ func TestAgeAcrossAFreeze(t *testing.T) {
 		t.Errorf("the settings were read %d times: %v", store.asked, err)
 	}
 
-	fences := newScopeFenceCache(time.Minute)
-	fences.note("s", before, nil)
-	if _, fresh := fences.known("s"); fresh {
-		t.Error("the scope fence counts as fresh")
-	}
 }

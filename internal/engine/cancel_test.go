@@ -35,7 +35,9 @@ func TestCancelledUploadOmitsTheCause(t *testing.T) {
 		"copy": func(ctx context.Context) error {
 			return errorOf(g.Copy(ctx, token(t, 1), "k", engine.CopyFrom{Key: "source"}, nil))
 		},
-		"adopt": func(ctx context.Context) error { return errorOf(g.Adopt(ctx, token(t, 1), "source", nil)) },
+		"adopt": func(ctx context.Context) error {
+			return errorOf(newOwner(m).Adopt(ctx, ownerToken(t, 1), "source", nil))
+		},
 	} {
 		for _, cause := range siblingErrors {
 			ctx, cancel := context.WithCancelCause(t.Context())

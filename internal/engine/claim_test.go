@@ -49,24 +49,24 @@ func TestExclusiveClaimIsReported(t *testing.T) {
 	})
 }
 
-func TestSharedClaimOptions(t *testing.T) {
+// A shared scope has no owner, so whatever needs one is refused before it sends a request to the bucket.
+func TestSharedScopeHasNoOwner(t *testing.T) {
 	m := mems3.New()
-	g := engine.New(m, nil)
-	for _, want := range []engine.Outcome{engine.Claimed, engine.AlreadyApplied} {
-		if res, err := g.Claim(t.Context(), token(t, 5), &engine.ClaimOptions{WriteID: testWriteID}); err != nil || res.Outcome != want {
-			t.Errorf("with one write id: got %q, %v, want %q", res.Outcome, err, want)
+	m.Overwrite("k", "x", nil)
+	m.Before = func(op, key string) error { t.Errorf("%s %s", op, key); return nil }
+	g, ctx, tok := newGuard(m), t.Context(), token(t, 5)
+	for name, err := range map[string]error{
+		"claim":  errorOf(g.Claim(ctx, tok, nil)),
+		"resume": errorOf(g.ResumeSession(ctx, tok, nil)),
+		"open":   errorOf(g.OpenSession(ctx, scopeOf(m).table, testScope, nil)),
+		"adopt":  errorOf(g.Adopt(ctx, tok, "k", nil)),
+		"parts":  errorOf(g.NewParts(ctx, tok, "k", nil)),
+	} {
+		if engine.ReasonOf(err) != engine.ErrScopeMismatch || !errors.Is(err, engine.ErrForWorkers) {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if got := m.Newest(engine.ScopeFenceKey("", testScope)).ContentType; got != "application/json" {
-		t.Errorf("the fence has the type %q", got)
-	}
-
-	g = engine.New(m, nil)
-	if _, err := g.Claim(t.Context(), token(t, 9), &engine.ClaimOptions{DryRun: true}); err != nil {
-		t.Fatal(err)
-	}
-	mustPut(t, g, 5, "k", "a dry run deposes nobody", nil)
-	if _, err := g.Claimed(t.Context(), "no scope"); !errors.Is(err, engine.ErrInvalid) {
+	if _, err := g.Claimed(ctx, "no scope"); !errors.Is(err, engine.ErrInvalid) {
 		t.Errorf("an invalid scope: %v", err)
 	}
 }

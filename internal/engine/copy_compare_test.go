@@ -157,29 +157,29 @@ func TestMoveOfABodyOfTheWrongLength(t *testing.T) {
 // MinIO with --no-compat gives random ETags that look like MD5s. A Guard without its profile does not know that.
 func TestRandomETagsProveNoDifference(t *testing.T) {
 	const random, encoded = `"e96a3644cc464ea0950a47238be916ca"`, "6Wo2RMxGTqCVCkcji+kWyg=="
-	withRandomETags := func(m *mems3.Store) *engine.Guard {
-		return newGuard(&tampered{Store: m, head: func(_ engine.HeadOptions, obj *engine.Object) error {
+	withRandomETags := func(m *mems3.Store) engine.Store {
+		return &tampered{Store: m, head: func(_ engine.HeadOptions, obj *engine.Object) error {
 			obj.ETag = random
 			return dropChecksum(&obj.Checksum)
-		}})
+		}}
 	}
 	t.Run("copy", func(t *testing.T) {
 		m, from := mems3.New(), mems3.New()
 		from.Overwrite("source", largeA, nil)
 		copies := func(g *engine.Guard, knownMD5, want string) {
 			t.Helper()
-			o := &engine.CopyOptions{PutOptions: engine.PutOptions{WriteID: testWriteID, AcceptRepeatableETag: true, KnownMD5: knownMD5}}
+			o := &engine.CopyOptions{PutOptions: engine.PutOptions{WriteID: testWriteID, KnownMD5: knownMD5}}
 			if res, err := g.Copy(t.Context(), token(t, 1), "k", engine.CopyFrom{Store: from, Key: "source"}, o); told(res, err) != want {
 				t.Errorf("%s, want %s: %v", told(res, err), want, err)
 			}
 		}
 		copies(newGuard(m), "", "created")
-		copies(withRandomETags(m), "", "already-applied")
+		copies(newGuard(withRandomETags(m)), "", "already-applied")
 		copies(newGuard(withChecksums(m, dropChecksum)), encoded, "already-applied") // as from the source's ETag
 	})
 	t.Run("parts", func(t *testing.T) {
 		m := mems3.New()
-		p, err := newGuard(m).NewParts(t.Context(), token(t, 1), "k", &engine.PutOptions{Stage: true})
+		p, err := newOwner(m).NewParts(t.Context(), ownerToken(t, 1), "k", &engine.PutOptions{Stage: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -187,7 +187,7 @@ func TestRandomETagsProveNoDifference(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		again, err := withRandomETags(m).OpenParts("k", p.ID())
+		again, err := newOwner(withRandomETags(m)).OpenParts("k", p.ID())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -47,37 +47,31 @@ func TestRepeatedCopyAfterATakeover(t *testing.T) {
 }
 
 func TestRepeatedMoveAfterATakeover(t *testing.T) {
-	for _, shared := range []bool{false, true} {
-		withExclusiveFixture(t, func(e *exclusiveFixture) {
-			token := e.token
-			if shared {
-				token = e.sharedToken
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
+		move := func(g *engine.Guard, id engine.WriteID) error {
+			var o engine.MoveOptions
+			o.WriteID = id
+			o.Sequence = 2
+			_, _, err := g.Move(e.Context(), e.token(1), "out/to", "out/from", &o)
+			return err
+		}
+		g := e.guard(nil)
+		e.is(errorOf(g.Put(e.Context(), e.token(1), "out/from", engine.Bytes([]byte("x")), nil)), nil)
+		e.store.SwapBefore(func(op, key string) error {
+			if key == "out/from" && (op == "put" || op == "delete") {
+				return engine.ErrDenied
 			}
-			move := func(g *engine.Guard, id engine.WriteID) error {
-				var o engine.MoveOptions
-				o.WriteID = id
-				o.Sequence = 2
-				_, _, err := g.Move(e.Context(), token(1), "out/to", "out/from", &o)
-				return err
-			}
-			g := e.guard(nil)
-			e.is(errorOf(g.Put(e.Context(), token(1), "out/from", engine.Bytes([]byte("x")), nil)), nil)
-			e.store.SwapBefore(func(op, key string) error {
-				if key == "out/from" && (op == "put" || op == "delete") {
-					return engine.ErrDenied
-				}
-				return nil
-			})
-			e.is(move(g, testWriteID), engine.ErrDenied)
-			e.is(g.Release(e.Context()), nil)
-			e.is(errorOf(e.guard(nil).Claim(e.Context(), token(2), nil)), nil)
-
-			for id, want := range map[engine.WriteID]bool{testWriteID: true, {9}: false} {
-				if r := wantRefusal(e.T, move(e.guard(nil), id), engine.ErrStale); r.MayHaveApplied != want {
-					e.Errorf("shared: %t: %v", shared, r)
-				}
-			}
-			e.holds("out/from", "x")
+			return nil
 		})
-	}
+		e.is(move(g, testWriteID), engine.ErrDenied)
+		e.is(g.Release(e.Context()), nil)
+		e.is(errorOf(e.guard(nil).Claim(e.Context(), e.token(2), nil)), nil)
+
+		for id, want := range map[engine.WriteID]bool{testWriteID: true, {9}: false} {
+			if r := wantRefusal(e.T, move(e.guard(nil), id), engine.ErrStale); r.MayHaveApplied != want {
+				e.Error(r)
+			}
+		}
+		e.holds("out/from", "x")
+	})
 }

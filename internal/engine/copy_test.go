@@ -32,7 +32,7 @@ func TestCopiesKeepStandard(t *testing.T) {
 		m := mems3.New()
 		m.Overwrite("source", strings.Repeat("x", size), nil)
 		g := newGuard(tieringBucket{m})
-		mustAdopt(t, g, 1, "source", nil)
+		mustAdopt(t, newOwner(tieringBucket{m}), 1, "source", nil)
 		cold := engine.PutOptions{Headers: engine.Headers{StorageClass: "STANDARD_IA"}}
 		for key, o := range map[string]*engine.CopyOptions{"copy": nil, "cold": {PutOptions: cold}, "replaced": {ReplaceHeaders: true}} {
 			if _, err := g.Copy(t.Context(), token(t, 2), key, engine.CopyFrom{Key: "source"}, o); err != nil {

@@ -12,13 +12,13 @@ import (
 
 func TestEditsOwnErrorDoesNotBlameTheStore(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
-		for key, tok := range map[string]engine.Token{"out/k": e.token(1), "shared": e.sharedToken(1)} {
+		for tok, g := range map[engine.Token]*engine.Guard{e.token(1): e.guard(nil), token(e.T, 1): newGuard(e.store)} {
 			for _, own := range []error{engine.ErrNotFound, engine.ErrPreconditionFailed, engine.ErrExpired, engine.ErrUnsupported} {
-				_, err := e.guard(nil).Edit(e.Context(), tok, key, func(context.Context, *engine.Editing) ([]byte, error) {
+				_, err := g.Edit(e.Context(), tok, "out/k", func(context.Context, *engine.Editing) ([]byte, error) {
 					return nil, fmt.Errorf("read the input: %w", own)
 				}, nil)
 				if !errors.Is(err, own) || engine.ReasonOf(err) != "" {
-					e.Errorf("%s: %v", key, err)
+					e.Errorf("%s: %v", tok, err)
 				}
 			}
 		}
@@ -26,11 +26,11 @@ func TestEditsOwnErrorDoesNotBlameTheStore(t *testing.T) {
 }
 
 func TestLargeEditIsNotStaged(t *testing.T) {
-	large := strings.Repeat("x", 6*mib)
+	large := testWriteID.String() + strings.Repeat("x", 6*mib)
 	edit := func(context.Context, *engine.Editing) ([]byte, error) { return []byte(large), nil }
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.guard(nil)
-		e.is(errorOf(g.Edit(e.Context(), e.token(1), "out/asked", edit, &engine.EditOptions{PutOptions: engine.PutOptions{Stage: true}})), nil)
+		e.is(errorOf(g.Edit(e.Context(), e.token(1), "out/asked", edit, &engine.EditOptions{PutOptions: engine.PutOptions{Stage: true, WriteID: testWriteID}})), nil)
 		e.holds("out/asked", large)
 
 		conflicts := 2 // after which a Put would be staged
@@ -41,7 +41,7 @@ func TestLargeEditIsNotStaged(t *testing.T) {
 			conflicts--
 			return engine.ErrConflict
 		})
-		e.is(errorOf(g.Edit(e.Context(), e.token(1), "out/contested", edit, nil)), nil)
+		e.is(errorOf(g.Edit(e.Context(), e.token(1), "out/contested", edit, &engine.EditOptions{PutOptions: engine.PutOptions{WriteID: testWriteID}})), nil)
 		e.holds("out/contested", large)
 		noUploads(e.T, e.store)
 	})

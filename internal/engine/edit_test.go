@@ -46,27 +46,26 @@ func lines(m *mems3.Store) (all []string) {
 func TestEdit(t *testing.T) {
 	m := mems3.New()
 	g := newGuard(m)
-	unique := &engine.EditOptions{UniqueBytes: true}
 	for n, want := range []engine.Outcome{engine.Created, engine.Replaced, engine.Replaced} {
-		res, err := g.Edit(t.Context(), token(t, int64(n+1)), "k", add(fmt.Sprint(n)), unique)
-		if err != nil || res.Outcome != want || res.ETagKind != engine.ETagUnique || res.Bytes != int64(len(m.Body("k"))) {
+		res, err := g.Edit(t.Context(), token(t, int64(n+1)), "k", add(fmt.Sprint(n)), nil)
+		if err != nil || res.Outcome != want || res.Bytes != int64(len(m.Body("k"))) {
 			t.Fatalf("%+v, %v", res, err)
 		}
 	}
 	if got := lines(m); fmt.Sprint(got) != "[0 1 2]" {
 		t.Errorf("%q", got)
 	}
-	dry := &engine.EditOptions{PutOptions: engine.PutOptions{DryRun: true}, UniqueBytes: true}
+	dry := &engine.EditOptions{PutOptions: engine.PutOptions{DryRun: true}}
 	if res, err := g.Edit(t.Context(), token(t, 4), "k", add("dry"), dry); err != nil || res.Outcome != engine.Replaced || len(lines(m)) != 3 {
 		t.Errorf("%+v, %v", res, err)
 	}
 
-	// A stale edit is not asked for its bytes, and a tombstone has no content to edit.
+	// A stale edit is not asked for its bytes, and a deleted key has no content to edit.
 	asked := func(context.Context, *engine.Editing) ([]byte, error) { t.Error("asked"); return nil, nil }
-	_, err := g.Edit(t.Context(), token(t, 1), "k", asked, unique)
+	_, err := g.Edit(t.Context(), token(t, 1), "k", asked, nil)
 	wantRefusal(t, err, engine.ErrStale)
 	mustDelete(t, g, 5, "k", nil)
-	if _, err := g.Edit(t.Context(), token(t, 6), "k", add("new"), unique); err != nil || fmt.Sprint(lines(m)) != "[new]" {
+	if _, err := g.Edit(t.Context(), token(t, 6), "k", add("new"), nil); err != nil || fmt.Sprint(lines(m)) != "[new]" {
 		t.Errorf("%q, %v", lines(m), err)
 	}
 }
@@ -75,20 +74,19 @@ func TestEdit(t *testing.T) {
 func TestEditBetween(t *testing.T) {
 	for _, op := range []string{"get", "put"} {
 		m := mems3.New()
-		unique := &engine.EditOptions{UniqueBytes: true}
-		if _, err := newGuard(m).Edit(t.Context(), token(t, 1), "k", add("1"), unique); err != nil {
+		if _, err := newGuard(m).Edit(t.Context(), token(t, 1), "k", add("1"), nil); err != nil {
 			t.Fatal(err)
 		}
 		m.Before = func(o, key string) error {
 			if o == op && key == "k" {
 				m.Before = nil
-				if _, err := newGuard(m).Edit(t.Context(), token(t, 2), "k", add("2"), unique); err != nil {
+				if _, err := newGuard(m).Edit(t.Context(), token(t, 2), "k", add("2"), nil); err != nil {
 					t.Error(err)
 				}
 			}
 			return nil
 		}
-		if _, err := newGuard(m).Edit(t.Context(), token(t, 3), "k", add("3"), unique); err != nil {
+		if _, err := newGuard(m).Edit(t.Context(), token(t, 3), "k", add("3"), nil); err != nil {
 			t.Fatal(err)
 		}
 		if got := lines(m); fmt.Sprint(got) != "[1 2 3]" {
@@ -97,20 +95,20 @@ func TestEditBetween(t *testing.T) {
 	}
 }
 
-// Without KMS, the bytes are needed for the verdict. A failure to make them is handled like a later one.
+// A failure to compute the content is handled like that of a request.
 func TestEditFailsBeforeTheVerdict(t *testing.T) {
 	for name, c := range map[string]struct {
 		beforeRead func(*testing.T, *mems3.Store) error
 		want       string
 		wantErr    error
 	}{
-		"another write": {beforeRead: func(t *testing.T, m *mems3.Store) error { return tryPut(t, limitedGuard(m), 2, "k", "2 put\n", nil) }, want: "[2 3]"},
+		"another write": {beforeRead: func(t *testing.T, m *mems3.Store) error { return tryPut(t, newGuard(m), 2, "k", "2 put\n", nil) }, want: "[2 3]"},
 		"a lost answer": {beforeRead: func(*testing.T, *mems3.Store) error { return errLost }, want: "[1 3]"},
 		"a denial":      {beforeRead: func(*testing.T, *mems3.Store) error { return engine.ErrDenied }, want: "[1]", wantErr: engine.ErrDenied},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			m := mems3.New()
-			mustPut(t, limitedGuard(m), 1, "k", "1 put\n", nil)
+			mustPut(t, newGuard(m), 1, "k", "1 put\n", nil)
 			var once sync.Once
 			m.Before = func(op, _ string) (err error) {
 				if op == "get" {
@@ -118,7 +116,7 @@ func TestEditFailsBeforeTheVerdict(t *testing.T) {
 				}
 				return err
 			}
-			_, err := limitedGuard(m).Edit(t.Context(), token(t, 3), "k", add("3"), nil)
+			_, err := newGuard(m).Edit(t.Context(), token(t, 3), "k", add("3"), nil)
 			if got := fmt.Sprint(lines(m)); !errors.Is(err, c.wantErr) || got != c.want {
 				t.Errorf("%s: %s, %v; want %s, %v", name, got, err, c.want, c.wantErr)
 			}
@@ -130,9 +128,9 @@ func TestEditFailsBeforeTheVerdict(t *testing.T) {
 func TestEditGivesUpBeforeTheVerdict(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := mems3.New()
-		mustPut(t, limitedGuard(m), 1, "k", "1", nil)
+		mustPut(t, newGuard(m), 1, "k", "1", nil)
 		calls := 0
-		_, err := limitedGuard(m).Edit(t.Context(), token(t, 2), "k", func(context.Context, *engine.Editing) ([]byte, error) {
+		_, err := newGuard(m).Edit(t.Context(), token(t, 2), "k", func(context.Context, *engine.Editing) ([]byte, error) {
 			calls++
 			if calls > 10 {
 				t.Fatal("it is called more often than MaxAttempts allows")
@@ -151,20 +149,15 @@ func TestEditRefuses(t *testing.T) {
 	text := func(s string) func(context.Context, *engine.Editing) ([]byte, error) {
 		return func(context.Context, *engine.Editing) ([]byte, error) { return []byte(s), nil }
 	}
-	if _, err := g.Edit(t.Context(), token(t, 1), "k", text("no id"), &engine.EditOptions{UniqueBytes: true}); !errors.Is(err, engine.ErrInvalid) {
+	if _, err := g.Edit(t.Context(), token(t, 1), "k", text("no id"), nil); !errors.Is(err, engine.ErrInvalid) {
 		t.Errorf("%v", err)
 	}
-	if res, err := g.Edit(t.Context(), token(t, 1), "k", text("a"), nil); err != nil || res.ETagKind != engine.ETagRepeatable {
-		t.Errorf("%+v, %v", res, err)
-	}
-	_, err := g.Edit(t.Context(), token(t, 2), "k", text("b"), nil)
-	wantRefusal(t, err, engine.ErrRepeatableETag)
-
+	mustPut(t, g, 1, "k", "a", nil)
 	// A transient error is retried, and a permanent one ends the edit; nothing is sent.
 	for want, calls := range map[error]int{errLost: 10, engine.ErrRejected: 1, engine.ErrNotSent: 10} {
 		n := 0
 		_, err := g.Edit(t.Context(), token(t, 2), "k", func(context.Context, *engine.Editing) ([]byte, error) { n++; return nil, want },
-			&engine.EditOptions{UniqueBytes: true})
+			nil)
 		if !errors.Is(err, want) || engine.ReasonOf(err) != "" || n != calls || m.Puts != 1 {
 			t.Errorf("%v: %v after %d calls, %d PUTs", want, err, n, m.Puts)
 		}
@@ -174,7 +167,7 @@ func TestEditRefuses(t *testing.T) {
 func TestEditIfETag(t *testing.T) {
 	m := mems3.New()
 	first := mustPut(t, newGuard(m), 1, "k", "1\n", nil)
-	o := &engine.EditOptions{PutOptions: engine.PutOptions{IfETag: first.ETag}, UniqueBytes: true}
+	o := &engine.EditOptions{PutOptions: engine.PutOptions{IfETag: first.ETag}}
 	if _, err := newGuard(m).Edit(t.Context(), token(t, 2), "k", add("2"), o); err != nil {
 		t.Fatal(err)
 	}
@@ -184,17 +177,16 @@ func TestEditIfETag(t *testing.T) {
 	}
 }
 
-// An edit with Adopt gets the bytes of an unfenced object, also if the version below it is a tombstone.
+// An edit gets the bytes of an unfenced object, also if the version below it is a tombstone.
 func TestEditAdopts(t *testing.T) {
 	for _, sse := range []string{"", "aws:kms"} {
 		for _, versioning := range []engine.Versioning{engine.VersioningOff, engine.VersioningOn} {
 			m := mems3.New()
 			m.Bucket.Versioning = versioning
-			mustDelete(t, limitedGuard(m), 1, "k", &engine.DeleteOptions{Absent: true})
+			mustDelete(t, newGuard(m), 1, "k", &engine.DeleteOptions{Absent: true})
 			m.Overwrite("k", "plain text\n", nil)
-			var stamp engine.Stamp
-			o := &engine.EditOptions{PutOptions: engine.PutOptions{Adopt: true, SSE: sse, Stamp: &stamp}}
-			_, err := limitedGuard(m).Edit(t.Context(), token(t, 2), "k", add("new "+stamp.String()), o)
+			o := &engine.EditOptions{PutOptions: engine.PutOptions{SSE: sse}}
+			_, err := newGuard(m).Edit(t.Context(), token(t, 2), "k", add("new"), o)
 			if err != nil || fmt.Sprint(lines(m)) != "[plain new]" {
 				t.Errorf("encryption %q, versioning %v: %q, %v", sse, versioning, lines(m), err)
 			}
@@ -202,16 +194,15 @@ func TestEditAdopts(t *testing.T) {
 	}
 }
 
-// Without KMS, a replacement needs its bytes at another step than a create does.
 func TestEditsOwnErrorIsRetriedUnlessInvalid(t *testing.T) {
 	own := errors.New("the list is full")
 	for _, key := range []string{"existing", "new"} {
 		for failure, want := range map[error]int{own: 10, fmt.Errorf("%w: %w", engine.ErrInvalid, own): 1} {
 			synctest.Test(t, func(t *testing.T) {
 				m := mems3.New()
-				mustPut(t, limitedGuard(m), 1, "existing", "1", nil)
+				mustPut(t, newGuard(m), 1, "existing", "1", nil)
 				calls := 0
-				_, err := limitedGuard(m).Edit(t.Context(), token(t, 2), key, func(context.Context, *engine.Editing) ([]byte, error) {
+				_, err := newGuard(m).Edit(t.Context(), token(t, 2), key, func(context.Context, *engine.Editing) ([]byte, error) {
 					calls++
 					return nil, failure
 				}, nil)
@@ -228,9 +219,9 @@ func TestEditIsNotSentAfterItsContextHasEnded(t *testing.T) {
 		g := e.guard(nil)
 		e.is(e.put(e.session(g, 1), "out/k", "whole"), nil)
 		ctx, cancel := context.WithCancel(e.Context())
-		_, err := g.Edit(ctx, e.token(1), "out/k", func(context.Context, *engine.Editing) ([]byte, error) {
+		_, err := g.Edit(ctx, e.token(1), "out/k", func(_ context.Context, editing *engine.Editing) ([]byte, error) {
 			cancel()
-			return []byte("cut"), nil
+			return []byte(editing.Record.WriteID.String()), nil
 		}, &engine.EditOptions{PutOptions: engine.PutOptions{Sequence: 2}})
 		e.is(err, context.Canceled)
 		e.deeplyEqual(engine.ReasonOf(err), engine.Reason(""))
@@ -246,7 +237,8 @@ func TestEditCallbackMayWrite(t *testing.T) {
 		ctx, cancel := context.WithTimeout(e.Context(), time.Minute)
 		defer cancel()
 		calls := 0
-		_, err := g.Edit(ctx, e.token(1), "out/k", func(ctx context.Context, _ *engine.Editing) ([]byte, error) {
+		_, err := g.Edit(ctx, e.token(1), "out/k", func(ctx context.Context, editing *engine.Editing) ([]byte, error) {
+			copy(big, editing.Record.WriteID.String())
 			calls++
 			if calls == 1 {
 				return big, errorOf(e.putAs(g, 1, "out/k", engine.PutOptions{}))
@@ -256,23 +248,4 @@ func TestEditCallbackMayWrite(t *testing.T) {
 		e.is(err, nil)
 		e.deeplyEqual(calls, 2)
 	})
-}
-
-func TestEditWithAStampNeedsNoTimeLimits(t *testing.T) {
-	for _, withStamp := range []bool{true, false} {
-		m := mems3.New()
-		g := newGuard(m)
-		mustPut(t, g, 1, "k", "old", nil)
-		text, o := stamped()
-		if !withStamp {
-			text = "new"
-		}
-		edit := func(context.Context, *engine.Editing) ([]byte, error) { return []byte(text), nil }
-		_, err := g.Edit(t.Context(), token(t, 2), "k", edit, &engine.EditOptions{PutOptions: *o})
-		if !withStamp {
-			wantRefusal(t, err, engine.ErrRepeatableETag)
-		} else if err != nil || m.Body("k") != text {
-			t.Errorf("got %q, %v", m.Body("k"), err)
-		}
-	}
 }

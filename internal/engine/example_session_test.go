@@ -20,14 +20,16 @@ func ExampleStoredProfile() {
 	defer remove()
 	ctx := context.Background()
 	store := front.Unseal(local.Store("bucket"))
-	g := engine.New(store, &engine.Options{Profile: engine.StoredProfile(store, "", "minio:9000", "bucket")})
-	tok, _ := local.Issue(ctx, "report")
 
+	tok, _ := engine.New(store, nil).Issue(ctx, local, "report")
+	issuerOf := func(context.Context, string) (engine.Issuer, error) { return local, nil }
+
+	g := engine.New(store, &engine.Options{Issuer: issuerOf, Profile: engine.StoredProfile(store, "", "minio:9000", "bucket")})
 	for _, profile := range []engine.Profile{ // from probe.Report.Profile
 		{Endpoint: "minio:9000", Bucket: "bucket", Probe: 2, Failed: []string{"create-race"}},
-		{Endpoint: "minio:9000", Bucket: "bucket", Probe: 2, Pass: true},
+		{Endpoint: "minio:9000", Bucket: "bucket", Probe: 2, Pass: true, LimitedWrites: true},
 	} {
-		saver, _ := local.Issue(ctx, engine.ProfileScope)
+		saver, _, _ := g.ProfileToken(ctx, "")
 		_, _ = g.SaveProfile(ctx, saver, "", profile)
 		_, err := g.Put(ctx, tok, "today.csv", engine.Bytes([]byte("berlin,3")), nil)
 		fmt.Println(err)
@@ -44,10 +46,11 @@ func ExampleVouchedProfile() {
 	ctx := context.Background()
 	store := front.Unseal(local.Store("bucket"))
 	saved := engine.GlanceProfile(store, "", "minio:9000", "bucket")
-	tok, _ := local.Issue(ctx, "report")
+	tok, _ := engine.New(store, nil).Issue(ctx, local, "report")
+	issuerOf := func(context.Context, string) (engine.Issuer, error) { return local, nil }
 
 	for _, source := range []engine.ProfileSource{saved, engine.VouchedProfile(saved)} {
-		_, err := engine.New(store, &engine.Options{Profile: source}).Put(ctx, tok, "today.csv", engine.Bytes(nil), nil)
+		_, err := engine.New(store, &engine.Options{Issuer: issuerOf, Profile: source}).Put(ctx, tok, "today.csv", engine.Bytes(nil), nil)
 		fmt.Println("refused:", errors.Is(err, engine.ErrStoreUnsafe))
 	}
 	// Output:
@@ -145,10 +148,12 @@ func ExampleGuard_Owners() {
 	defer local.Close()
 
 	ctx := context.Background()
+	exclusive(engine.New(front.Unseal(local.Store("www")), nil), local, "site")
 	for _, label := range []string{"build 41", "build 42"} {
 		g := engine.New(front.Unseal(local.Store("www")), &engine.Options{Owner: engine.Owner{User: "ci", Host: "runner", Label: label}})
 		session, _ := g.OpenSession(ctx, local, "site", nil)
 		_, _ = session.Put(ctx, "index.html", engine.Bytes([]byte(label)), nil)
+		_ = g.Release(ctx)
 	}
 
 	reader := engine.New(front.Unseal(local.Store("www")), nil)
@@ -176,6 +181,7 @@ func ExampleGuard_WatchClaim() {
 
 	ctx := context.Background()
 	g := engine.New(front.Unseal(local.Store("www")), nil)
+	exclusive(g, local, "site")
 	idle, _ := g.OpenSession(ctx, local, "site", nil)
 	_, _ = g.OpenSession(ctx, local, "site", nil)
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
+	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
 
@@ -39,21 +40,20 @@ func ExampleGuard_Move() {
 	// Output: created archive/monday.csv deleted today.csv <nil>
 }
 
-// In a shared scope, an object from before the guard must be adopted before it is replaced.
+// An object from before s3fence gets a token, and keeps its content.
 func ExampleGuard_Adopt() {
 	local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
 	g := engine.New(front.Unseal(local.Store("bucket")), nil)
 	_, _ = g.Store().Put(ctx, "old.csv", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("plain"))})
+	exclusive(g, local, "report")
+	defer g.Release(ctx)
 	tok, _ := g.Issue(ctx, local, "report")
 
-	_, err := g.Put(ctx, tok, "old.csv", engine.Bytes([]byte("new")), nil)
-	fmt.Println(engine.ReasonOf(err))
 	res, err := g.Adopt(ctx, tok, "old.csv", nil)
 	fmt.Println(res.Outcome, err)
 	// Output:
-	// object is not fenced
 	// adopted <nil>
 }
 
@@ -63,9 +63,10 @@ func ExampleGuard_Edit() {
 	defer remove()
 	ctx := context.Background()
 	g := engine.New(front.Unseal(local.Store("bucket")), nil)
-	for _, line := range []string{"monday\n", "tuesday\n"} {
+	for _, day := range []string{"monday", "tuesday"} {
 		tok, _ := g.Issue(ctx, local, "report")
 		res, err := g.Edit(ctx, tok, "days.txt", func(ctx context.Context, e *engine.Editing) ([]byte, error) {
+			line := day + " " + e.Record.WriteID.String() + "\n" // the content must have the write id
 			if e.Replaces == nil {
 				return []byte(line), nil
 			}
@@ -80,8 +81,8 @@ func ExampleGuard_Edit() {
 		fmt.Println(res.Outcome, res.Bytes, err)
 	}
 	// Output:
-	// created 7 <nil>
-	// replaced 15 <nil>
+	// created 40 <nil>
+	// replaced 81 <nil>
 }
 
 // One process begins a multipart write, and another sends the parts and completes it.
@@ -90,6 +91,8 @@ func ExampleGuard_NewParts() {
 	defer remove()
 	ctx := context.Background()
 	g := engine.New(front.Unseal(local.Store("bucket")), nil)
+	exclusive(g, local, "backup")
+	defer g.Release(ctx)
 	tok, _ := g.Issue(ctx, local, "backup")
 	begun, _ := g.NewParts(ctx, tok, "dump.sql", nil)
 
@@ -113,5 +116,12 @@ func embedded() (local *localstack.Local, remove func()) {
 	return local, func() {
 		local.Close()
 		os.RemoveAll(dir)
+	}
+}
+
+// exclusive creates an exclusive scope that owns the bucket of g.
+func exclusive(g *engine.Guard, local *localstack.Local, scope string) {
+	if _, err := issuer.InitExclusive(context.Background(), g, local, scope, issuer.ExclusiveOptions{Owns: []string{g.Store().URL("")}}); err != nil {
+		panic(err)
 	}
 }

@@ -87,7 +87,7 @@ func TestDryRunOfAnExclusiveClaim(t *testing.T) {
 		if w := e.claimEnds(g, 1, true, engine.AlreadyApplied).Waiting; w != nil {
 			t.Errorf("the owner would wait for %+v", w)
 		}
-		time.Sleep(engine.DefaultFenceMaxAge)
+		time.Sleep(time.Second)
 		e.asksFence(0, func() { e.claimEnds(g, 1, true, engine.AlreadyApplied) })
 
 		_, err := e.guard(&engine.Options{NoWait: true}).Claim(e.Context(), e.token(2), nil)

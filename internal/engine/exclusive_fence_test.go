@@ -28,7 +28,7 @@ func TestDamagedExclusiveFenceSaysWhatIsWrong(t *testing.T) {
 		"a newer format by hand": {set: fields{"s3fence_scope": 3}, failsCheck: true, want: edited},
 		"no format":              {set: fields{"s3fence_scope": nil}, want: edited},
 		"no number":              {set: fields{"token": "x"}, want: edited},
-		"shared":                 {set: fields{"s3fence_scope": 1}, want: brokenJobFence(engine.ErrCorruptRecord, "a shared scope")},
+		"shared":                 {set: fields{"s3fence_scope": 1}, want: brokenJobFence(engine.ErrCorruptRecord, "before the scope's conversion")},
 		"shared, with no number": {set: fields{"s3fence_scope": 1, "token": "x"}, want: edited},
 		"another scope's":        {set: fields{"scope": "other"}, want: brokenJobFence(engine.ErrCorruptRecord, `scope "other"`)},
 		"no issuer":              {set: fields{"issuer": "x"}, want: brokenJobFence(engine.ErrCorruptRecord, "issuer id")},
@@ -196,8 +196,7 @@ func TestWhetherAScopeIsExclusive(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		ctx, p := e.Context(), e.permitProcess(engine.Options{})
 		shared, _ := engine.NewToken(jobIssuerID, "shared", 7)
-		_, err := e.guard(nil).Claim(ctx, shared, nil)
-		e.is(err, nil)
+		plantUnconverted(e.store, shared)
 		for _, scope := range []string{"unused", "shared"} {
 			if f, err := p.g.ExclusiveScope(ctx, "", scope); f != nil || err != nil {
 				e.Fatal(scope, f, err)
@@ -207,7 +206,7 @@ func TestWhetherAScopeIsExclusive(t *testing.T) {
 			e.Fatal(r, err)
 		}
 		p.fault("body", 1, 0, engine.ErrDenied)
-		_, err = p.g.ExclusiveScope(ctx, "", "job")
+		_, err := p.g.ExclusiveScope(ctx, "", "job")
 		e.is(err, engine.ErrDenied)
 
 		e.is(p.read(), nil)
@@ -221,9 +220,9 @@ func TestWhetherAScopeIsExclusive(t *testing.T) {
 func TestSharedTokenIsToldThatTheScopeIsExclusive(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		shared, _ := engine.NewToken(jobIssuerID, "job", 7)
-		_, err := e.guard(nil).Claim(e.Context(), shared, nil)
+		_, err := e.guard(&engine.Options{Issuer: engine.NewMemTable(jobIssuerID).Of}).Put(e.Context(), shared, "out/k", engine.Bytes(nil), nil)
 		e.refusedAtFence(err, engine.Refusal{
-			Reason: engine.ErrMalformedToken, Detail: "scope job is exclusive", Cures: []engine.Cure{{Kind: engine.CureTakeToken, Scope: "job"}},
+			Reason: engine.ErrMalformedToken, Key: "out/k", URL: "scope job", Detail: "scope job is exclusive", Cures: []engine.Cure{{Kind: engine.CureTakeToken, Scope: "job"}},
 		})
 	})
 }

@@ -74,16 +74,17 @@ func TestDeposedOwnerBreaksOffItsBodies(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withExclusiveFixture(t, func(e *exclusiveFixture) {
-				token := e.token
+				g, tok := engine.New(trickle{e.store}, nil), e.token(1)
+				fenceOut := func() error { return e.claimScope("job", 2) }
 				if tt.shared {
-					token = e.sharedToken
+					g, tok = newGuard(trickle{e.store}), token(e.T, 1)
+					fenceOut = func() error { return repairTo(e.T, e.store, 2) }
 				}
 				ended := make(chan error)
-				go func() { ended <- tt.write(e, engine.New(trickle{e.store}, nil), token(1)) }()
+				go func() { ended <- tt.write(e, g, tok) }()
 				time.Sleep(5 * time.Second)
 				e.takes(0, 3*time.Second, func() {
-					_, err := e.guard(nil).Claim(e.Context(), token(2), nil)
-					e.is(err, nil)
+					e.is(fenceOut(), nil)
 					e.is(<-ended, engine.ErrStale)
 				})
 				e.holds("out/k", "absent")

@@ -408,17 +408,11 @@ func (e *exclusiveFixture) takes(least, most time.Duration, f func()) {
 	}
 }
 
-// sharedToken returns a token of the shared scope "many".
-func (e *exclusiveFixture) sharedToken(n int64) engine.Token {
+// oldToken returns a token of the unconverted scope "many".
+func (e *exclusiveFixture) oldToken(n int64) engine.Token {
 	tok, err := engine.NewToken(jobIssuerID, "many", n)
 	e.is(err, nil)
 	return tok
-}
-
-func (e *exclusiveFixture) tombstone(tok engine.Token, key string) {
-	e.Helper()
-	_, err := e.guard(nil).Delete(e.Context(), tok, key, &engine.DeleteOptions{Absent: true})
-	e.is(err, nil)
 }
 
 func (e *exclusiveFixture) leave(scope string) *engine.LeftScope {
@@ -609,10 +603,15 @@ func (e *exclusiveFixture) plantRecord(key, scope string, n int64, state engine.
 	return &r
 }
 
-// plantOwnerList leaves the fence and the list of owners of a scope that token n has claimed.
+// plantOwnerList leaves the fence and the list of owners of an unconverted scope that token n has claimed.
 func (e *exclusiveFixture) plantOwnerList(scope string, n int64) {
-	_, err := e.guard(&engine.Options{Owner: engine.Owner{User: "ann"}}).Claim(e.Context(), e.scopeToken(jobIssuerID, scope, n, ""), nil)
-	e.is(err, nil)
+	e.plantOwner(e.scopeToken(jobIssuerID, scope, n, ""))
+}
+
+func (e *exclusiveFixture) plantOwner(tok engine.Token) {
+	plantUnconverted(e.store, tok)
+	list := fmt.Sprintf(`{"s3fence_claims":1,"scope":"%s","owners":[{"issuer":"%s","token":%d,"user":"ann"}]}`, tok.Scope(), tok.Issuer(), tok.Number())
+	e.store.Overwrite(engine.ScopeKey("", "claims", tok.Scope()), list, nil)
 }
 
 func (e *exclusiveFixture) tracesUnder(url string) []string {

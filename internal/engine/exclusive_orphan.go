@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -44,15 +45,12 @@ func (g *Guard) isOrphan(ctx context.Context, by writer, key string, obj Object)
 	if foreign := err == nil && !sameCounter(r, recordOf(by.tok)); !foreign {
 		return false, nil
 	}
-	other := otherScope{r.Scope, r.Issuer, by.tok}
-	if parent := ParentScope(r.Scope); parent != "" { // a derived scope ends with its parent
-		other = otherScope{name: parent, by: by.tok}
-	}
-	if by.shared && other.name == by.tok.Scope() { // the writer's own fence admits no other counter
+	parent := ParentScope(r.Scope)
+	if by.shared && cmp.Or(parent, r.Scope) == by.tok.Scope() { // the writer's own fence admits no other counter
 		return true, nil
 	}
 
-	_, ofURL := scopename.Bucket(other.name)
+	_, ofURL := scopename.Bucket(r.Scope)
 	unconverted := obj.Metadata[rules.RecentKey] != "" || r.State == Deleted // only such a scope has written ledgers and tombstones
 	orphans := func(l lookupResult) bool {
 		if by.shared && !ofURL {
@@ -60,7 +58,11 @@ func (g *Guard) isOrphan(ctx context.Context, by writer, key string, obj Object)
 		}
 		return l.orphans(r, key, unconverted)
 	}
-	lookup, err := g.lookUp(ctx, other, orphans)
+	lookup, err := g.lookUp(ctx, otherScope{r.Scope, r.Issuer, by.tok}, orphans)
+	// A derived scope ends with its parent. But a scope with a fence of its own may have such a name too.
+	if derived := parent != "" && len(lookup.fences) == 0; err == nil && derived && (!by.shared || !lookup.unread) {
+		lookup, err = g.lookUp(ctx, otherScope{name: parent, by: by.tok}, orphans)
+	}
 	return err == nil && orphans(lookup), err
 }
 

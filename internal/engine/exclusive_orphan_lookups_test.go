@@ -22,7 +22,7 @@ func TestLooksAtOtherScopesAreBounded(t *testing.T) {
 	for i := range 2 {
 		r := Record{Issuer: IssuerID{2}, Scope: fmt.Sprint(scopename.Reserved, "far/", i), Number: 1, Sequence: 1, State: Live}
 		obj := Object{Headers: Headers{Metadata: map[string]string{RecordKey: r.String()}}}
-		if orphan, err := g.isOrphan(t.Context(), tok, "out/k", obj); orphan || err != nil {
+		if orphan, err := g.isOrphan(t.Context(), writer{tok: tok}, "out/k", obj); orphan || err != nil {
 			t.Fatalf("a scope whose fence is out of reach: got %v, %v", orphan, err)
 		}
 		if got := g.otherScopes.byScope.Len(); got != maxLookups {

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
@@ -135,30 +136,23 @@ func TestOrphans(t *testing.T) {
 		h.other(h.job(), beside, otherID, farHome+"stage/")
 		h.meets(beside, otherID, 5, nil)
 	})
-	asHeir(t, "a shared scope, until it was left and is quiet", func(h *heir) {
-		_, err := h.guard(nil).Claim(h.ctx, h.scopeToken(otherID, "many", 5, ""), nil)
-		h.is(err, nil)
+	asHeir(t, "an unconverted scope, until it was left and is quiet", func(h *heir) {
+		plantUnconverted(h.store, h.scopeToken(otherID, "many", 5, ""))
 		h.meets("many", otherID, 5, engine.ErrScopeMismatch)
-		_, err = h.guard(&engine.Options{NoWait: true}).Leave(h.ctx, "", "many", otherID)
+		_, err := h.guard(&engine.Options{NoWait: true}).Leave(h.ctx, "", "many", otherID)
 		h.is(err, engine.ErrLeaseHeld)
 		time.Sleep(time.Minute)
 		h.meets("many", otherID, 5, engine.ErrScopeMismatch)
 		time.Sleep(5 * time.Minute)
 		h.meets("many", otherID, 5, nil)
 	})
-	withTwoBuckets(t, "a shared scope that was left only in another bucket", func(n *twoBucketFixture) {
+	withTwoBuckets(t, "an unconverted scope that was left only in another bucket", func(n *twoBucketFixture) {
 		n.is(n.makeJob(n.ctx), nil)
 		_, err := n.job().Leave(n.ctx, "", "many", otherID)
 		n.is(err, nil)
 		h := &heir{n, engine.New(n.store, &engine.Options{RootStore: n.far}), n.scopeToken(jobIssuerID, "job", 1, farHome)}
 		h.meets("many", otherID, 5, engine.ErrScopeMismatch)
 		n.is(h.g.Release(n.ctx), nil)
-	})
-	withTwoBuckets(t, "a shared writer needs an adoption", func(n *twoBucketFixture) {
-		n.is(n.makeScope("stage", "stage/"), nil)
-		n.plantRecord("k", "stage", 5, engine.Live)
-		_, err := n.guard(nil).Put(n.ctx, n.sharedToken(9), "k", engine.Bytes(nil), nil)
-		n.is(err, engine.ErrScopeMismatch)
 	})
 }
 
@@ -184,8 +178,7 @@ func TestOrphansOfNamesakes(t *testing.T) {
 	replaced := func(h *heir) { h.meets("site", numbered, 5, nil) }
 	blindly("there is none", func(*heir) {}, replaced)
 	blindly("it can write the key, and does not list the number", func(h *heir) {
-		_, err := h.guard(nil).MakeNumbered(h.ctx, "site")
-		h.is(err, nil)
+		plantUnconverted(h.store, h.scopeToken(numbered, "site", 1, ""))
 	}, refused)
 	blindly("its fence is damaged", func(h *heir) { h.plantDamagedScope("site") }, refused)
 	underTeam := func(scope string) func(h *heir) {
@@ -200,9 +193,9 @@ func TestOrphansOfNamesakes(t *testing.T) {
 		h.denyUnder("list", ".s3fence/prefixes/")
 		refused(h)
 	})
-	blindly("the object is that of a shared scope", func(*heir) {}, func(h *heir) {
+	blindly("the object is that of an unconverted scope", func(*heir) {}, func(h *heir) {
 		r := engine.Record{Issuer: numbered, Scope: "site", Number: 5, Sequence: 1, WriteID: engine.WriteID{1}, State: engine.Live}
-		h.store.Overwrite("out/k", "theirs", map[string]string{engine.RecordKey: r.String(), engine.RecentKey: "a ledger"})
+		h.store.Overwrite("out/k", "theirs", map[string]string{engine.RecordKey: r.String(), rules.RecentKey: "a ledger"})
 		r.State = engine.Deleted
 		h.store.Overwrite("out/tombstone", "theirs", map[string]string{engine.RecordKey: r.String()})
 		for _, key := range []string{"out/k", "out/tombstone"} {
@@ -210,14 +203,12 @@ func TestOrphansOfNamesakes(t *testing.T) {
 			h.is(err, engine.ErrScopeMismatch)
 		}
 	})
-	asHeir(t, "a shared one that was left", func(h *heir) {
-		tok := h.scopeToken(numbered, "site", 5, "")
-		_, err := h.as("cron").Claim(h.ctx, tok, nil)
-		h.is(err, nil)
-		_, err = h.guard(nil).Leave(h.ctx, "", "site", numbered)
+	asHeir(t, "an unconverted one that was left", func(h *heir) {
+		h.plantOwner(h.scopeToken(numbered, "site", 5, ""))
+		_, err := h.guard(nil).Leave(h.ctx, "", "site", numbered)
 		h.is(err, nil)
 		r := engine.Record{Issuer: numbered, Scope: "site", Number: 5, Sequence: 1, WriteID: engine.WriteID{1}, State: engine.Live}
-		h.store.Overwrite("out/k", "theirs", map[string]string{engine.RecordKey: r.String(), engine.RecentKey: "a ledger"})
+		h.store.Overwrite("out/k", "theirs", map[string]string{engine.RecordKey: r.String(), rules.RecentKey: "a ledger"})
 		_, err = h.g.Put(h.ctx, h.tok, "out/k", engine.Bytes(nil), nil)
 		h.is(err, nil)
 	})
@@ -414,7 +405,7 @@ func TestOrphansAmongSeveralRoots(t *testing.T) {
 		h.plantDamagedScope("stage")
 		h.meets("stage", otherID, 5, nil)
 	})
-	asHeirUnderTeam(t, "a shared scope that was left under the root", func(h *heir) {
+	asHeirUnderTeam(t, "an unconverted scope that was left under the root", func(h *heir) {
 		_, err := h.underRoot("team/").Leave(h.ctx, "", "many", otherID)
 		h.is(err, nil)
 		h.meets("many", otherID, 5, nil)

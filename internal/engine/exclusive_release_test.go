@@ -515,47 +515,40 @@ func TestShortCommandsNeedNoSharedPermit(t *testing.T) {
 }
 
 func TestDeposedOwnerSendsNoParts(t *testing.T) {
-	for _, kind := range []string{"exclusive", "shared"} {
-		t.Run(kind, func(t *testing.T) {
-			withExclusiveFixture(t, func(e *exclusiveFixture) {
-				ctx, old, token := e.Context(), e.guard(nil), e.token
-				if kind == "shared" {
-					token = func(n int64) engine.Token { tok, _ := engine.NewToken(jobIssuerID, "other", n); return tok }
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
+		ctx, old, token := e.Context(), e.guard(nil), e.token
+		begun, err := old.NewParts(ctx, token(1), "out/begun", nil)
+		e.is(err, nil)
+		sent := map[string]int{}
+		e.store.Before = func(op, _ string) error {
+			if strings.HasSuffix(op, "-part") || op == "create-upload" {
+				if sent[op]++; op == "upload-part" && sent[op] == 1 {
+					_, err := e.guard(nil).Claim(ctx, token(2), nil)
+					time.Sleep(2 * time.Second)
+					return err
 				}
-				begun, err := old.NewParts(ctx, token(1), "out/begun", nil)
-				e.is(err, nil)
-				sent := map[string]int{}
-				e.store.Before = func(op, _ string) error {
-					if strings.HasSuffix(op, "-part") || op == "create-upload" {
-						if sent[op]++; op == "upload-part" && sent[op] == 1 {
-							_, err := e.guard(nil).Claim(ctx, token(2), nil)
-							time.Sleep(2 * time.Second)
-							return err
-						}
-					}
-					return nil
-				}
-				large := engine.Bytes(make([]byte, 4*engine.MinPart))
-				for range 2 {
-					_, err = old.Put(ctx, token(1), "out/large", large, &engine.PutOptions{PartSize: engine.MinPart, Concurrency: 1})
-					e.is(err, engine.ErrStale)
-				}
-				_, err = old.NewParts(ctx, token(1), "out/late", nil)
-				e.is(err, engine.ErrStale)
-				_, err = begun.SendPart(ctx, 1, strings.NewReader("x"), 1)
-				e.is(err, engine.ErrStale)
-				_, err = begun.CopyPart(ctx, 1, engine.CopySource{Key: "out/source"})
-				e.is(err, engine.ErrStale)
-				e.is(begun.Abort(ctx), nil)
-				if fmt.Sprint(sent) != "map[create-upload:1 upload-part:1]" {
-					e.Fatal(sent)
-				}
-				for up := range e.store.Uploads(ctx, "") {
-					e.Fatalf("%+v was left", up)
-				}
-			})
-		})
-	}
+			}
+			return nil
+		}
+		large := engine.Bytes(make([]byte, 4*engine.MinPart))
+		for range 2 {
+			_, err = old.Put(ctx, token(1), "out/large", large, &engine.PutOptions{PartSize: engine.MinPart, Concurrency: 1})
+			e.is(err, engine.ErrStale)
+		}
+		_, err = old.NewParts(ctx, token(1), "out/late", nil)
+		e.is(err, engine.ErrStale)
+		_, err = begun.SendPart(ctx, 1, strings.NewReader("x"), 1)
+		e.is(err, engine.ErrStale)
+		_, err = begun.CopyPart(ctx, 1, engine.CopySource{Key: "out/source"})
+		e.is(err, engine.ErrStale)
+		e.is(begun.Abort(ctx), nil)
+		if fmt.Sprint(sent) != "map[create-upload:1 upload-part:1]" {
+			e.Fatal(sent)
+		}
+		for up := range e.store.Uploads(ctx, "") {
+			e.Fatalf("%+v was left", up)
+		}
+	})
 }
 
 // A write that claims takes its permit in the same swap, and uses it only if that is answered.

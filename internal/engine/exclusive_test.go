@@ -211,12 +211,13 @@ func TestExclusiveLostAnswerToADelete(t *testing.T) {
 
 func TestExclusiveLargeWritesUseParts(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
-		g, large := e.guard(nil), bytes.Repeat([]byte("x"), 6<<20)
+		g, large := e.guard(nil), append(bytes.Repeat([]byte("x"), 6<<20), testWriteID.String()...)
 		_, err := g.Put(e.Context(), e.token(1), "out/put", engine.Bytes(large), nil)
 		e.is(err, nil)
 		_, err = g.Copy(e.Context(), e.token(1), "out/copy", engine.CopyFrom{Key: "out/put"}, nil)
 		e.is(err, nil)
-		_, err = g.Edit(e.Context(), e.token(1), "out/edit", func(context.Context, *engine.Editing) ([]byte, error) { return large, nil }, nil)
+		_, err = g.Edit(e.Context(), e.token(1), "out/edit", func(context.Context, *engine.Editing) ([]byte, error) { return large, nil },
+			&engine.EditOptions{PutOptions: engine.PutOptions{WriteID: testWriteID}})
 		e.is(err, nil)
 		for _, key := range []string{"out/put", "out/copy", "out/edit"} {
 			if obj, text := e.plain(key); !strings.Contains(obj.ETag, "-") || text != string(large) {
@@ -348,14 +349,13 @@ func TestExclusiveRefusals(t *testing.T) {
 		puts := e.store.Puts
 
 		e.is(put(e.guard(nil), e.token(1), "out/new", nil), engine.ErrStale)
-		e.is(put(e.guard(nil), shared, "out/new", nil), engine.ErrMalformedToken)
+		e.is(put(e.guard(&engine.Options{Issuer: engine.NewMemTable(jobIssuerID).Of}), shared, "out/new", nil), engine.ErrMalformedToken)
 		_, err := e.guard(nil).Claim(ctx, shared, nil)
-		e.is(err, engine.ErrMalformedToken)
+		e.is(err, engine.ErrForWorkers)
 		e.is(put(e.guard(nil), foreign, "out/new", nil), engine.ErrIssuerMismatch)
 		e.is(put(e.guard(nil), elsewhere, "out/new", nil), engine.ErrScopeMismatch)
 		e.is(put(e.guard(&engine.Options{Root: "wrong"}), e.token(9), "out/new", nil), engine.ErrScopeMismatch)
 		e.is(put(e.guard(nil), e.token(9), "outside", nil), engine.ErrScopeMismatch)
-		e.is(put(e.guard(nil), e.token(9), "out/new", &engine.PutOptions{StrictETag: true}), engine.ErrInvalid)
 		unproven := func(context.Context) (engine.Profile, error) {
 			return engine.Profile{Pass: true, TimeLimited: true}, nil
 		}
@@ -428,22 +428,21 @@ func TestExclusiveConversion(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		ctx := e.Context()
 		shared, _ := engine.NewToken(jobIssuerID, "old", 7)
-		s, err := e.guard(nil).ResumeSession(ctx, shared, nil)
-		e.is(err, nil)
-		e.is(errors.Join(e.put(s, "old/gone", "a"), e.delete(s, "old/gone")), nil)
-		g := e.guard(nil)
+		plantUnconverted(e.store, shared)
+		plantTombstone(e.store, shared, "old/gone")
+		g := e.guard(&engine.Options{Issuer: engine.NewMemTable(jobIssuerID).Of})
 		for range 2 {
-			_, err = g.MakeExclusive(ctx, "old", engine.ExclusiveOptions{Issuer: jobIssuerID, Number: 7, Owns: []string{"s3://mem/old/"}})
+			_, err := g.MakeExclusive(ctx, "old", engine.ExclusiveOptions{Issuer: jobIssuerID, Number: 7, Owns: []string{"s3://mem/old/"}})
 			e.is(err, nil)
 		}
 		tok, _ := engine.NewToken(jobIssuerID, "old", 8)
 		tok, _ = tok.Exclusive(g.Home())
 		e.takes(285*time.Second, 287*time.Second, func() {
-			_, err = g.Delete(ctx, tok, "old/gone", &engine.DeleteOptions{Absent: true})
+			_, err := g.Delete(ctx, tok, "old/gone", &engine.DeleteOptions{Absent: true})
 			e.is(err, nil)
 		})
 		e.holds("old/gone", "absent")
-		e.is(e.put(s, "old/late", ""), engine.ErrMalformedToken)
+		e.is(errorOf(g.Put(ctx, shared, "old/late", engine.Bytes(nil), nil)), engine.ErrMalformedToken)
 		if r, err := e.guard(nil).Claimed(ctx, "old"); err != nil || r.Number != 8 {
 			e.Fatal(r, err)
 		}
@@ -707,12 +706,11 @@ func TestClaimedScopeGainsAPrefixBesideItsOwn(t *testing.T) {
 	})
 }
 
-func TestSharedScopeThatBecameExclusive(t *testing.T) {
+func TestUnconvertedScopeThatBecameExclusive(t *testing.T) {
 	converted := func(name string, f func(e *exclusiveFixture)) {
 		withoutScopes(t, name, func(e *exclusiveFixture) {
-			_, err := e.guard(nil).Claim(e.Context(), e.sharedToken(5), nil)
-			e.is(err, nil)
-			e.tombstone(e.sharedToken(5), "out/k")
+			plantUnconverted(e.store, e.oldToken(5))
+			plantTombstone(e.store, e.oldToken(5), "out/k")
 			e.is(e.makeScope("many", "out/"), nil)
 			f(e)
 		})

@@ -39,16 +39,6 @@ func TestRefusedTokenRepeatsAWrite(t *testing.T) {
 	})
 }
 
-// No ETag rule applies, so an upload does not carry the caller's waiver of it.
-func TestExclusiveUploadAcceptsNoRisk(t *testing.T) {
-	withExclusiveFixture(t, func(e *exclusiveFixture) {
-		p, err := e.guard(nil).NewParts(e.Context(), e.token(1), "out/k", &engine.PutOptions{AcceptRepeatableETag: true})
-		if e.is(err, nil); !p.BegunWith(e.token(1), &engine.PutOptions{}) {
-			t.Error("the upload accepts a repeatable ETag")
-		}
-	})
-}
-
 // A PUT of 6 MiB could stay in the store for too long, so it is refused where parts are not safe.
 func TestExclusiveLargeBodyNeverGoesInOnePut(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
@@ -332,27 +322,5 @@ func TestRepeatedWriteOfAStaleTokenIsCompared(t *testing.T) {
 		e.store.Remove(jobFenceKey)
 		_, err = e.putAs(e.guard(nil), 1, "out/k", repeat)
 		e.is(err, engine.ErrFenceLost)
-	})
-}
-
-// A Stamp must learn of all bytes that are sent with it. So a body that could not be searched for it is
-// not sent, although the next read would succeed.
-func TestExclusiveWriteSendsNoBodyUnknownToItsStamp(t *testing.T) {
-	withExclusiveFixture(t, func(e *exclusiveFixture) {
-		stamp := new(engine.Stamp)
-		text := strings.NewReader(stamp.String())
-		failed := false
-		failsOnce := readerAt(func(p []byte, off int64) (int, error) {
-			if !failed {
-				failed = true
-				return 0, errors.New("bad sector")
-			}
-			return text.ReadAt(p, off)
-		})
-		_, err := e.guard(nil).Put(e.Context(), e.token(1), "out/k", engine.ReaderAt(failsOnce, text.Size()), &engine.PutOptions{Stamp: stamp})
-		if err == nil || errors.Is(err, engine.ErrOutcomeUnknown) || !strings.Contains(err.Error(), "bad sector") {
-			e.Errorf("got %v, want the error of the read", err)
-		}
-		e.holds("out/k", "absent")
 	})
 }

@@ -3,8 +3,6 @@ package engine
 import (
 	"context"
 	"errors"
-	"log/slog"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -61,7 +59,7 @@ func (s *answeringStore) Head(context.Context, string, HeadOptions) (Object, err
 }
 
 func (s *answeringStore) Settings(context.Context) (Settings, error) {
-	return Settings{UniqueETags: true, DefaultSSE: "aws:kms", Requests: 2}, s.next()
+	return Settings{DefaultSSE: "aws:kms", Requests: 2}, s.next()
 }
 
 // A stubStore answers Put and Head with functions.
@@ -83,22 +81,37 @@ func (s *stubStore) Head(_ context.Context, key string, _ HeadOptions) (Object, 
 func begun(s Store, o *Options) *write {
 	w := New(s, o).newWrite(Token{}, "k", writeSpec{}, Body{}, PutOptions{})
 	w.res.Record = Record{Issuer: IssuerID{1}, Scope: "s", Number: 5, Sequence: 1, State: Live}
+	w.protocol = unguarded{}
 	return w
 }
 
-// writeOfX is a write of the byte x with number 5, by a Guard whose log has only messages.
-func writeOfX(k writeSpec, opts PutOptions) (*write, *strings.Builder) {
-	log := new(strings.Builder)
-	w := begun(&answeringStore{}, &Options{Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{
-		ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
-			if a.Key != slog.MessageKey {
-				return slog.Attr{}
-			}
-			return a
-		},
-	}))})
-	w.spec, w.body, w.opts = k, Bytes([]byte("x")), opts
-	return w, log
+// unguarded is a protocol that only sends, for the tests of senders.
+type unguarded struct{ protocol }
+
+func (unguarded) commit(ctx context.Context, v verdict, _ bool, do committer) (PutResult, error) {
+	return do(ctx, v.condition())
+}
+
+func (unguarded) checkFencedOut() error { return nil }
+
+// openWith gives g the shared scope "s", whose fence admits every number and whose counter is verified.
+func openWith(g *Guard, table WorkerTable) *SharedScope {
+	h, _ := g.holderOf(g.Home(), "s")
+	fence := &ExclusiveScope{Scope: "s", Issuer: IssuerID{1}, Number: 1, Workers: true, Owns: []string{g.store.URL("")}, Date: time.Now()}
+	h.noteFence(fence)
+	s := &SharedScope{g: g, holder: h, table: table, opened: fence, verifying: newJointCall()}
+	s.verified.Store(&verification{floor: 1, at: time.Now()})
+	g.shared.Store("s", s)
+	return s
+}
+
+// begunInScope is [begun] in that scope.
+func begunInScope(s Store) *itemWrite {
+	w := &itemWrite{write: begun(s, nil), table: NewMemTable(IssuerID{1})}
+	w.protocol = w
+	w.tok = partialToken(IssuerID{1}, "s", 5, "")
+	w.scope = openWith(w.g, w.table)
+	return w
 }
 
 // A swappingStore confirms every swap, with a response that is dated at second 7.
@@ -106,15 +119,6 @@ type swappingStore struct{ unaskedStore }
 
 func (swappingStore) Put(context.Context, string, PutRequest) (PutResult, error) {
 	return PutResult{ETag: `"new"`, Date: permitDate(7)}, nil
-}
-
-// sharedOn is a write of the byte x to a shared scope that nobody has claimed, on a store with profile p.
-func sharedOn(s Store, p *Profile) *sharedWrite {
-	w := begun(s, &Options{FenceMaxAge: time.Hour})
-	w.body = Bytes([]byte("x"))
-	w.g.profile.known.Store(p)
-	w.g.scopeFences.note("s", time.Now(), nil)
-	return w.protocol.(*sharedWrite)
 }
 
 // A stub is mems3.Stub, which this package can't import.

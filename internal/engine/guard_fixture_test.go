@@ -7,9 +7,11 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
@@ -30,9 +32,9 @@ func newContested(t *testing.T, times int64, key string) *contested {
 	t.Helper()
 	c := &contested{Store: mems3.New(), times: times}
 	c.ConflictsAfterChange = true
-	c.Bucket = engine.Settings{Versioning: engine.VersioningOff, UniqueETags: true}
-	c.g = engine.New(c.Store, &engine.Options{Backoff: func(int) time.Duration { return 0 }})
-	c.old, c.newer = contender(t, 1), contender(t, 2)
+	c.UniqueETags = true
+	c.g = newGuard(c.Store)
+	c.old, c.newer = token(t, 1), token(t, 2)
 	write := func() error {
 		n := c.wrote.Add(1)
 		_, err := c.g.Put(context.Background(), c.old, key, engine.Bytes([]byte(fmt.Sprint("old ", n))), &engine.PutOptions{Sequence: n})
@@ -56,16 +58,6 @@ func newContested(t *testing.T, times int64, key string) *contested {
 	return c
 }
 
-// contender returns a token for the scope of these tests.
-func contender(t *testing.T, number int64) engine.Token {
-	t.Helper()
-	tok, err := engine.NewToken(engine.IssuerID{1, 2, 3, 4, 5, 6, 7, 8}, "contested", number)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return tok
-}
-
 // leftovers returns the remaining staged objects and uploads.
 func (c *contested) leftovers(t *testing.T) (left []string) {
 	t.Helper()
@@ -86,7 +78,7 @@ func (c *contested) leftovers(t *testing.T) (left []string) {
 
 func mustAdopt(t *testing.T, g *engine.Guard, n int64, key string, opts *engine.AdoptOptions) engine.Result {
 	t.Helper()
-	res, err := g.Adopt(t.Context(), token(t, n), key, opts)
+	res, err := g.Adopt(t.Context(), ownerToken(t, n), key, opts)
 	if err != nil {
 		t.Fatalf("adopt %d: %v", n, err)
 	}
@@ -142,21 +134,6 @@ func (d *delayer) DeleteWithin(ctx context.Context, key string, req engine.Delet
 	return d.Store.DeleteWithin(ctx, key, req)
 }
 
-// mapMemory is a Memory that outlives Guards, and fails when told to.
-type mapMemory struct {
-	m                map[string]engine.Remembered
-	recall, remember error
-}
-
-func (m *mapMemory) Recall(key string) (engine.Remembered, error) { return m.m[key], m.recall }
-
-func (m *mapMemory) Remember(key string, r engine.Remembered) error {
-	if m.remember == nil {
-		m.m[key] = r
-	}
-	return m.remember
-}
-
 var siteFence = engine.ScopeFenceKey("", "site")
 
 // directAndStaged runs f on a store that completes an upload after a change, and on one that does not.
@@ -179,8 +156,8 @@ func testProfile() engine.Profile {
 	return engine.Profile{
 		Endpoint: "127.0.0.1:9000", Bucket: "mem", Pass: true, Limits: []string{"multipart-if-match"},
 		ETagKinds:   map[string]engine.ETagKind{"none": engine.ETagRepeatable, "aws:kms": engine.ETagUnique},
-		TimeLimited: true,
-		Probe:       1, Quick: true, Proven: time.Date(2026, 12, 2, 3, 4, 5, 0, time.UTC), WriteID: engine.WriteID{15: 7},
+		TimeLimited: true, LimitedWrites: true,
+		Probe: 1, Quick: true, Proven: time.Date(2026, 12, 2, 3, 4, 5, 0, time.UTC), WriteID: engine.WriteID{15: 7},
 	}
 }
 
@@ -198,12 +175,88 @@ var (
 	kms     = &engine.PutOptions{SSE: "aws:kms"}
 )
 
-// newGuard returns a Guard that does not wait between attempts.
+// newGuard returns a Guard of the shared scope of [token]. It does not wait between attempts.
 func newGuard(s engine.Store) *engine.Guard {
-	return engine.New(s, &engine.Options{
-		Backoff:   func(int) time.Duration { return 0 },
-		RootStore: mems3.New(), // keeps its requests out of counts and faults
-	})
+	return sharing(s, engine.Options{Backoff: func(int) time.Duration { return 0 }})
+}
+
+// sharing returns a Guard with these options that writes to s in the shared scope of [token].
+func sharing(s engine.Store, o engine.Options) *engine.Guard {
+	scope := scopeOf(s)
+	o.RootStore, o.Issuer = scope.root, scope.table.Of
+	return engine.New(s, &o)
+}
+
+// passingWith returns a source of p, as the profile of a store that has passed its test.
+func passingWith(p engine.Profile) engine.ProfileSource {
+	p.Pass, p.LimitedWrites = true, true
+	return func(context.Context) (engine.Profile, error) { return p, nil }
+}
+
+// A testedScope is the shared scope of [token] for one bucket. Its fence is in a store of its own, which keeps those
+// requests out of a test's counts and faults.
+type testedScope struct {
+	root  *mems3.Store
+	table *engine.MemTable
+}
+
+var (
+	testedScopesMu sync.Mutex
+	// testedScopes has the scope of each bucket in memory, by the bucket's settings, which all its wrappers share.
+	testedScopes = map[weak.Pointer[engine.Settings]]testedScope{}
+)
+
+// scopeOf returns the scope that owns the bucket of s. It creates that at the first call, or at each call if s hides its bucket.
+func scopeOf(s engine.Store) testedScope {
+	settings := new(engine.Settings)
+	if bucket, ok := s.(interface{ Configure(func(*engine.Settings)) }); ok {
+		bucket.Configure(func(own *engine.Settings) { settings = own })
+	}
+	testedScopesMu.Lock()
+	defer testedScopesMu.Unlock()
+	scope, known := testedScopes[weak.Make(settings)]
+	if !known {
+		scope = testedScope{punctualStore(), engine.NewMemTable(testIssuer)}
+		o := engine.WorkersOptions{Issuer: testIssuer, Owns: []string{memHome, elsewhere{}.URL("")}}
+
+		if _, err := engine.New(scope.root, &engine.Options{OpenBucket: openElsewhere}).MakeWorkers(context.Background(), testScope, o); err != nil {
+			panic(err)
+		}
+		testedScopes[weak.Make(settings)] = scope
+	}
+	return scope
+}
+
+// openElsewhere opens the other bucket that the scope of [token] owns.
+func openElsewhere(context.Context, string) (engine.Store, error) { return elsewhere{mems3.New()}, nil }
+
+// repairTo raises the floor of the scope of [token] for the bucket of s.
+func repairTo(t *testing.T, s engine.Store, floor int64) error {
+	return errorOf(sharing(s, engine.Options{OpenBucket: openElsewhere}).RepairWorkers(t.Context(), token(t, floor), nil, false))
+}
+
+// newOwner is [newGuard] for [ownerToken].
+func newOwner(s engine.Store) *engine.Guard {
+	return owning(s, engine.Options{Backoff: func(int) time.Duration { return 0 }})
+}
+
+// owning is [sharing] for [ownerToken]. Each Guard has a fence of its own, so that only the objects show another's writes.
+func owning(s engine.Store, o engine.Options) *engine.Guard {
+	o.RootStore = punctualStore()
+	if _, err := engine.New(o.RootStore, nil).MakeExclusive(context.Background(), testScope, engine.ExclusiveOptions{Issuer: testIssuer, Owns: []string{memHome}}); err != nil {
+		panic(err)
+	}
+	return engine.New(s, &o)
+}
+
+// ownerToken is [token] for an exclusive scope with the same name and counter.
+func ownerToken(t testing.TB, n int64) engine.Token {
+	t.Helper()
+	tok, err := token(t, n).Exclusive(memHome)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return tok
 }
 
 func mustPut(t *testing.T, g *engine.Guard, n int64, key, body string, opts *engine.PutOptions) engine.Result {
@@ -246,31 +299,11 @@ func always(op string, err error) func(string, string) error {
 
 const testScope = "nightly/report"
 
-// claiming returns a Guard whose scope fences are in m too.
-func claiming(m engine.Store, age time.Duration) *engine.Guard {
-	return engine.New(m, &engine.Options{Backoff: func(int) time.Duration { return 0 }, FenceMaxAge: age})
-}
-
-func mustClaim(t *testing.T, g *engine.Guard, n int64) engine.Result {
-	t.Helper()
-	res, err := g.Claim(t.Context(), token(t, n), nil)
-	if err != nil {
-		t.Fatalf("claim %d: %v", n, err)
-	}
-	return res
-}
-
 const mib = 1 << 20
 
 type zeros struct{}
 
 func (zeros) Read(b []byte) (int, error) { return len(b), nil }
-
-// stamped returns a body with a new stamp, and the options that name the stamp.
-func stamped() (string, *engine.PutOptions) {
-	stamp := new(engine.Stamp)
-	return "OK " + stamp.String(), &engine.PutOptions{Stamp: stamp}
-}
 
 func tryPut(t *testing.T, g *engine.Guard, n int64, key, body string, opts *engine.PutOptions) error {
 	_, err := g.Put(t.Context(), token(t, n), key, engine.Bytes([]byte(body)), opts)
@@ -289,16 +322,6 @@ func token(t testing.TB, n int64) engine.Token {
 		t.Fatal(err)
 	}
 	return tok
-}
-
-// limitedGuard is a Guard over a store that is proven to refuse late requests.
-func limitedGuard(s engine.Store) *engine.Guard {
-	p := testProfile()
-	p.UniqueETags, p.TimeLimited, p.Limits = false, true, nil
-	return engine.New(s, &engine.Options{
-		Profile:   func(context.Context) (engine.Profile, error) { return p, nil },
-		RootStore: mems3.New(),
-	})
 }
 
 func last(s *mems3.Store) engine.Condition { return s.Conditions[len(s.Conditions)-1] }
@@ -379,11 +402,6 @@ func (s *tampered) Settings(ctx context.Context) (engine.Settings, error) {
 	return s.Store.Settings(ctx)
 }
 
-// remembering returns a Guard with this memory that does not wait between attempts.
-func remembering(s engine.Store, m engine.Memory) *engine.Guard {
-	return engine.New(s, &engine.Options{Memory: m, Backoff: func(int) time.Duration { return 0 }, RootStore: mems3.New()})
-}
-
 // told names the result of a write in one word.
 func told(res engine.Result, err error) string {
 	if err != nil {
@@ -395,3 +413,22 @@ func told(res engine.Result, err error) string {
 
 // errorOf returns the error of a call, without its result.
 func errorOf[T any](_ T, err error) error { return err }
+
+// silent never answers the requests that end an upload.
+type silent struct{ *mems3.Store }
+
+func (silent) CompleteUpload(ctx context.Context, _ engine.Upload, _ engine.CompleteRequest) (engine.PutResult, error) {
+	<-ctx.Done()
+	return engine.PutResult{}, ctx.Err()
+}
+
+func (silent) AbortUpload(ctx context.Context, _ engine.Upload) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+// afterFirstHead returns m as a store that calls meanwhile before it returns the first object that a HEAD has found.
+func afterFirstHead(m *mems3.Store, meanwhile func()) engine.Store {
+	meanwhile = sync.OnceFunc(meanwhile)
+	return &tampered{Store: m, head: func(engine.HeadOptions, *engine.Object) error { meanwhile(); return nil }}
+}

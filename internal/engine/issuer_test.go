@@ -117,7 +117,7 @@ func TestIssueExplainsItsRefusal(t *testing.T) {
 			{Kind: engine.CureReconcileGone, Scope: "job", Issuer: jobIssuerID},
 		})
 		e.is(issue(e.scopeToken(jobIssuerID, "other", 8, "s3://mem/"), "job"), engine.ErrInvalid)
-		e.is(issue(e.sharedToken(8), "a job"), engine.ErrInvalid)
+		e.is(issue(e.oldToken(8), "a job"), engine.ErrInvalid)
 	})
 }
 
@@ -137,14 +137,14 @@ func TestIssueGivesTheClaimToACounterThatChecksIt(t *testing.T) {
 func TestIssueChecksTheNameBeforeAnyRequest(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.denyUnder("head", "")
-		_, err := e.guard(nil).Issue(e.Context(), stuckCounter{e.sharedToken(8)}, "night ly")
+		_, err := e.guard(nil).Issue(e.Context(), stuckCounter{e.oldToken(8)}, "night ly")
 		e.is(err, engine.ErrInvalid)
 	})
 }
 
 func TestIssueRefusesATokenOfAnotherScope(t *testing.T) {
 	withoutScopes(t, "without a claim", func(e *exclusiveFixture) {
-		_, err := e.guard(nil).Issue(e.Context(), stuckCounter{e.sharedToken(8)}, "job")
+		_, err := e.guard(nil).Issue(e.Context(), stuckCounter{e.oldToken(8)}, "job")
 		e.is(err, engine.ErrInvalid)
 	})
 }

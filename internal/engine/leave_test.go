@@ -24,15 +24,20 @@ func (i neverAsked) IssueAfter(ctx context.Context, claim engine.Record) (engine
 
 func TestLeaveRefusesEveryToken(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
-		for _, tok := range []engine.Token{e.sharedToken(1 << 62), e.token(1 << 62)} {
+		for _, tok := range []engine.Token{e.oldToken(1 << 62), e.token(1 << 62)} {
 			e.leave(tok.Scope())
-			_, put := e.guard(nil).Put(e.Context(), tok, "out/new", engine.Bytes(nil), nil)
+			g := func() *engine.Guard { return e.guard(&engine.Options{Issuer: engine.NewMemTable(jobIssuerID).Of}) }
+			_, put := g().Put(e.Context(), tok, "out/new", engine.Bytes(nil), nil)
 			e.overwrite("out/plain", "from a plain client", nil)
-			_, over := e.guard(nil).Put(e.Context(), tok, "out/plain", engine.Bytes(nil), nil)
-			_, claim := e.guard(nil).Claim(e.Context(), tok, nil)
+			_, over := g().Put(e.Context(), tok, "out/plain", engine.Bytes(nil), nil)
+
 			_, issue := e.guard(nil).Issue(e.Context(), neverAsked{}, tok.Scope())
 			_, convert := e.guard(nil).MakeExclusive(e.Context(), tok.Scope(), engine.ExclusiveOptions{Issuer: jobIssuerID, Owns: []string{"s3://mem/more"}})
-			for err, want := range map[error]error{put: engine.ErrStale, over: engine.ErrStale, claim: engine.ErrStale, issue: engine.ErrIssuerRefuses, convert: engine.ErrIssuerRefuses} {
+			refusals := map[error]error{put: engine.ErrStale, over: engine.ErrStale, issue: engine.ErrIssuerRefuses, convert: engine.ErrIssuerRefuses}
+			if !engine.OfWorkers(tok) {
+				refusals[errorOf(g().Claim(e.Context(), tok, nil))] = engine.ErrStale
+			}
+			for err, want := range refusals {
 				e.is(err, want)
 				if r, _ := errors.AsType[*engine.Refusal](err); !strings.Contains(err.Error(), "was left") || len(r.Cures) > 0 {
 					t.Errorf("%v, with the cures %v", err, r.Cures)
@@ -44,7 +49,7 @@ func TestLeaveRefusesEveryToken(t *testing.T) {
 }
 
 // The wait counts from the fence, so a second call does not begin it anew.
-func TestLeaveWaitsForSharedWriters(t *testing.T) {
+func TestLeaveWaitsForUnconvertedWriters(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		begun := time.Now()
 		_, err := e.guard(&engine.Options{NoWait: true}).Leave(e.Context(), "", "many", jobIssuerID)
@@ -81,14 +86,13 @@ func TestLeaveWaitsForPermitsAndGivesPrefixesBack(t *testing.T) {
 
 func TestLeftScopeRemovesOnlyItsOwnLeftovers(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
-		tok := e.sharedToken(1)
+		tok := e.oldToken(1)
 		other, _ := engine.NewToken(jobIssuerID, "other", 1)
 		namesake, _ := engine.NewToken(engine.IssuerID{2}, "many", 1)
 		for key, tok := range map[string]engine.Token{"gone": tok, "rewritten": tok, "other": other, "namesake": namesake} {
-			e.tombstone(tok, key)
+			plantTombstone(e.store, tok, key)
 		}
-		_, err := e.guard(nil).Put(e.Context(), tok, "live", engine.Bytes([]byte("data")), nil)
-		e.is(err, nil)
+		e.plantRecord("live", "many", 1, engine.Live)
 		live, _ := e.plain("live")
 		gone, _ := e.plain("gone")
 		foreign, _ := e.plain("other")
@@ -117,7 +121,7 @@ func TestLeftScopeRemovesConditionally(t *testing.T) {
 	}{"by its ETag": {conditional: true}, "by its time limit": {pause: time.Minute}} {
 		t.Run(name, func(t *testing.T) {
 			withExclusiveFixture(t, func(e *exclusiveFixture) {
-				e.tombstone(e.sharedToken(1), "key")
+				plantTombstone(e.store, e.oldToken(1), "key")
 				left := e.leave("many")
 				e.store.ConditionalDeletes = tt.conditional
 				e.store.Before = func(op, key string) error {
@@ -145,7 +149,7 @@ func (plainDeleter) DeleteWithin(context.Context, string, engine.DeleteRequest) 
 
 func TestLeftScopeRemovesWithoutConditionsAndAfterALostAnswer(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
-		e.tombstone(e.sharedToken(1), "key")
+		plantTombstone(e.store, e.oldToken(1), "key")
 		left, err := engine.New(plainDeleter{e.store}, nil).Leave(e.Context(), "", "many", jobIssuerID)
 		e.is(err, nil)
 		e.store.After = func(string, string) error { return errNoAnswer }
@@ -243,7 +247,7 @@ func TestLeftScopeReportsWhatItRemoved(t *testing.T) {
 		"no dates, and no right":            {undated(engine.ErrDenied), false, engine.ErrDenied, "delete head"},
 	} {
 		withoutScopes(t, name, func(e *exclusiveFixture) {
-			e.tombstone(e.sharedToken(1), "key")
+			plantTombstone(e.store, e.oldToken(1), "key")
 			left := e.leave("many")
 			c.arrange(e)
 			requests := e.sortedRequests("key", func() {
@@ -255,7 +259,7 @@ func TestLeftScopeReportsWhatItRemoved(t *testing.T) {
 		})
 	}
 	withoutScopes(t, "a worker's tombstone, on a store without limited deletes", func(e *exclusiveFixture) {
-		e.tombstone(e.scopeToken(engine.IssuerID{2}, "many/s3-"+strings.Repeat("0", 32), 1, ""), "key")
+		plantTombstone(e.store, e.scopeToken(engine.IssuerID{2}, "many/s3-"+strings.Repeat("0", 32), 1, ""), "key")
 		left, err := engine.New(plainDeleter{e.store}, nil).Leave(e.Context(), "", "many", jobIssuerID)
 		e.is(err, nil)
 		_, err = left.Remove(e.Context(), "key")
@@ -277,11 +281,12 @@ func TestRebuildDoesNotReviveALeftScope(t *testing.T) {
 	}
 }
 
-func TestLeavingASharedScopeNotesItsLastNumber(t *testing.T) {
+func TestLeavingAnUnconvertedScopeNotesItsLastNumber(t *testing.T) {
 	withoutScopes(t, "numbered", func(e *exclusiveFixture) {
 		g := e.guard(nil)
-		e.is(errorOf(g.MakeNumbered(e.Context(), "site")), nil)
-		e.is(e.claimBuild(e.Context(), g, "site", 9), nil)
+		last, err := engine.Number{Run: 9}.Token("site", "")
+		e.is(err, nil)
+		plantUnconverted(e.store, last)
 		e.is(errorOf(g.Leave(e.Context(), "", "site", engine.NumberedIssuer())), nil)
 		if owners := e.owners("site"); len(owners) != 1 || owners[0].Issuer.Label(owners[0].Number) != "9" {
 			e.Errorf("got %v", owners)

@@ -14,10 +14,13 @@ func marked(id WriteID, mark string) WriteID {
 
 // noteAdoption records in r whether the record that it holds is an adoption's.
 func (w *write) noteAdoption(r *Refusal) {
+	if r.Held == nil {
+		return
+	}
 	has := func(mark string) bool {
 		id := marked(r.Held.WriteID, mark)
 		return id == r.Held.WriteID || id.String() == w.seenAdopted
 	}
-	r.Recovered = r.Held != nil && has(recoveredMark)
-	r.Adopted = r.Recovered || (r.Held != nil && has(adoptedMark))
+	r.Recovered = has(recoveredMark)
+	r.Adopted = r.Recovered || has(adoptedMark)
 }

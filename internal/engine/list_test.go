@@ -17,14 +17,14 @@ func TestWalk(t *testing.T) {
 	for _, lists := range []bool{false, true} {
 		m := mems3.New()
 		m.ListsMetadata = lists
-		g := claiming(m, 0)
-		mustClaim(t, g, 1)
+		g := newGuard(m)
+		plantUnconverted(m, token(t, 1))
 		for i := range 40 {
 			mustPut(t, g, 5, fmt.Sprintf("dir/%03d", i), "x", nil)
 		}
 		mustPut(t, g, 5, "a", "x", nil)
 		mustPut(t, g, 5, "dir0", "x", nil)
-		mustDelete(t, g, 6, "dir/007", nil)
+		plantTombstone(m, token(t, 6), "dir/007")
 		m.Overwrite("dir/008", "theirs", nil)
 		m.Overwrite("dir/009", "theirs", map[string]string{engine.RecordKey: "48"})
 
@@ -78,7 +78,7 @@ func TestWalkListed(t *testing.T) {
 		for _, key := range []string{"a", "b", "c"} {
 			mustPut(t, g, 5, key, "xyz", nil)
 		}
-		mustDelete(t, g, 6, "b", nil)
+		plantTombstone(m, token(t, 6), "b")
 		heads, n := m.Heads, 0
 		for info, err := range g.Walk(t.Context(), "", &engine.WalkOptions{Listed: true}) {
 			if err != nil {
@@ -145,7 +145,7 @@ func TestGetFloor(t *testing.T) {
 	m := mems3.New()
 	g := newGuard(m)
 	mustPut(t, g, 5, "k", "five", nil)
-	mustDelete(t, g, 5, "gone", &engine.DeleteOptions{Absent: true})
+	plantTombstone(m, token(t, 5), "gone")
 	m.Overwrite("theirs", "x", nil)
 	info, err := g.Stat(t.Context(), "k")
 	if err != nil {
@@ -197,32 +197,24 @@ func TestErrorsInWords(t *testing.T) {
 			}
 			return failed
 		}},
-		{"list", "list versions of s3://mem/dir/", func(g *engine.Guard) (failed error) {
-			for _, failed = range g.Lost(t.Context(), "dir/") {
-			}
-			return failed
-		}},
 		{"create-upload", "begin a multipart upload of s3://mem/new", func(g *engine.Guard) error {
 			_, err := g.Put(t.Context(), token(t, 5), "new", engine.Bytes(noise.Bytes(1, 17*mib)), nil)
 			return err
 		}},
 		{"create-upload", "begin a multipart upload of s3://mem/k", func(g *engine.Guard) error {
-			_, err := g.Adopt(t.Context(), token(t, 5), "k", nil)
+			_, err := newOwner(g.Store()).Adopt(t.Context(), ownerToken(t, 5), "k", nil)
 			return err
 		}},
 		{"tags", "read the tags of s3://mem/k", func(g *engine.Guard) error {
-			_, err := g.Adopt(t.Context(), token(t, 5), "k", nil)
+			_, err := newOwner(g.Store()).Adopt(t.Context(), ownerToken(t, 5), "k", nil)
 			return err
 		}},
 	} {
 		m := mems3.New()
-		m.Bucket.Versioning = engine.VersioningOn
 		m.Overwrite("k", "theirs", nil)
 		g := newGuard(m)
 		m.Before = always(tt.op, fmt.Errorf("%s: %w", tt.says, engine.ErrDenied))
-		if tt.op == "create-upload" { // a listing of the versions comes first
-			m.Bucket.Versioning = engine.VersioningOff
-		}
+
 		if err := tt.do(g); err == nil || err.Error() != tt.says+": access denied" {
 			t.Errorf("%s: %v", tt.says, err)
 		}

@@ -1,21 +1,19 @@
 package engine
 
-// The five models explore every order of a few writers' steps. docs/internals/verification.md has their
+// The four models explore every order of a few writers' steps. docs/internals/verification.md has their
 // commands and results; this comment says how they work and what they leave out.
 //
 // # The write rule (model_test.go)
 //
-// Writers run the real engine, including tombstones, claims and the reading of the scope fence,
-// which they read before each PUT. At each request the engine stops, and the model tries every
-// response that the store could give. A configuration has:
+// Writers run the real engine of a shared scope, without key items: no ETag recurs in these configurations, which is
+// what the items ensure. At each request the engine stops, and the model tries every response that the store could
+// give. A configuration has:
 //
-//   - up to 4 calls with their own numbers, in any order; two sequences under one token, by one
+//   - up to 4 puts with their own numbers, in any order; two sequences under one token, by one
 //     process or two; one write run again, by the same process or by another at the same time;
 //     or two writes with one fencing number;
-//   - one of the 15 ways in which four writers' bytes can be equal or differ;
 //   - ETags that are MD5s, unique, or mixed, with any subset of the writers asking for SSE-KMS;
-//   - writes that only create, that delete, and that start with their PUT;
-//   - a job that writes its stamped bytes twice, under two tokens, among writers without a stamp;
+//   - writes that only create;
 //   - writers that pause for any time, or for ever, at any step;
 //   - a budget of faults: up to 4 lost responses, 3 copies of requests, 3 errors (409, 403, and
 //     500 to a HEAD) and one ended context. MaxAttempts is 3.
@@ -33,25 +31,13 @@ package engine
 // breadth first, so a counterexample is a shortest one. A run fails if it visits too few states,
 // or if some kind of result never occurs.
 //
-// It does not model multipart uploads (a completion follows the rule of a PUT), adoption,
-// publishing, sessions, leases, issuers, versioned buckets, writes that bypass the guard, the age
-// of a reading of the scope fence, the comparison of bytes under a caller's write id, or time.
-// Nor does it ask whether a result is as precise as possible: "outcome unknown" is always allowed.
+// It does not model multipart uploads (a completion follows the rule of a PUT), adoption, publishing, sessions,
+// leases, issuers, versioned buckets, writes that bypass s3fence, or the comparison of bytes under a caller's write id.
+// The other models have deletes, key items, the scope fence and time. Nor does it ask whether a result is as precise as
+// possible: "outcome unknown" is always allowed.
 //
-// Three tests must find a flaw, and print the shortest path to it: TestModelETagRuleOff (ABA),
-// TestModelScopeFence (a create between a reading of the fence and a claim) and
+// Two tests must find a flaw, and print the shortest path to it: TestModelWithoutKeyItems (ABA) and
 // TestModelRepeatingProxy (a refusal reported for a write that was applied).
-//
-// # Time-limited replacement (model_time_test.go)
-//
-// T, B and S are one unit each. Three writers with bodies that repeat use the real decision and
-// the real text of the ledger. The store reads an object, dates the response up to B later by a
-// clock that is up to S ahead, accepts a request within its limit, and commits it up to B later
-// if the ETag still matches.
-//
-// In some configurations, writers have stamps, and requests arrive again. Another writer may copy stamped
-// bytes to the key as soon as they have been sent, there or to another key. The ledger may have no
-// room for entries.
 //
 // # Permits (model_exclusive_test.go)
 //
@@ -73,7 +59,7 @@ package engine
 //
 // # Key items (model_items_test.go)
 //
-// Two or three workers write one key of a scope for workers. A tick is the lifetime of an attempt. A worker
+// Two or three workers write one key of a shared scope. A tick is the lifetime of an attempt. A worker
 // reads the item, sends a HEAD that may be dated a tick later, swaps, sends its request and releases it. It
 // may pause at any step. A swap or a request may arrive at any time, also after its sender has given up.
 // A request may be resent, a release may be lost, and an item with a TTL may vanish.

@@ -643,8 +643,7 @@ func (q imQuestion) ask(unpredictable bool, bug string) (result imVerdict) {
 	p := itemProposal{proposal: proposal{record: own.record(), createOnly: imIsUpdate(q.op) && q.got.etag == imAbsent}, position: strconv.Itoa(int(own.position))}
 	switch {
 	case q.op == imDelete:
-		p.proposal = deleteSpec(DeleteOptions{Absent: true}).wants
-		p.record = own.record()
+		p.proposal = proposal{record: own.record(), intent: intentDelete, evenAbsent: true}
 	case bug == "an ETag is wrongly taken for the MD5":
 		p.etag = "md5"
 	case unpredictable:

@@ -1,6 +1,6 @@
 package engine
 
-// An exhaustive model of the protocol. Writers run the real engine of write_engine.go
+// An exhaustive model of the write rule. Writers run the real engine of write_engine.go and workers_write.go
 // (and so the real decide and settle) against a store and a network that do
 // everything that they may do, in every order. model_doc_test.go says what is
 // modelled and what is not.
@@ -20,25 +20,17 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/s3fence/s3fence/internal/base/private"
 )
 
 var modelLong = flag.Bool("model.long", false, "explore the model of the protocol with more faults: some minutes and some GB")
 
 // A modelWrite is one call of the guard: a write of one key under one fence.
 type modelWrite struct {
-	key              int // 0 the object, 1 the scope fence
 	number, sequence int64
 	id               byte // of the write; two calls with one id are one write, run again
-	content          byte // 1 to 4; 0 is bytes that carry the write id, as the guard makes them
-	stamped          byte // if not 0, the bytes have their process's stamp; equal values are equal bytes
-	deletes          bool // the record's state is d: a tombstone
+	content          byte // 1 to 4
 	kms              bool // asks for SSE-KMS: a unique ETag
-	accept           bool // gives up the ETag rule
 	createOnly       bool
-	expectAbsent     bool
-	readsFence       bool // reads the scope fence before each PUT
 	onlyUnsettled    bool // runs only if the call before it, of the same process, was left unknown
 }
 
@@ -55,9 +47,7 @@ type modelConfig struct {
 	// repeats is a proxy that sends a request again by itself, and passes on
 	// whichever answer comes last.
 	repeats bool
-	// claim is the index of the write that claims the scope, plus 1.
-	claim int
-	bug   modelBug
+	bug     modelBug
 }
 
 // A modelBug is a mistake that the model must find.
@@ -71,8 +61,6 @@ const (
 	bugFreshID               // each attempt of one write has a write id of its own
 	bugUnknownFails          // an unknown outcome is reported as a failure
 	bugTornHead              // HEAD may give the ETag of the object and the record of the one before
-	bugFenceStale            // a higher scope fence after a lost answer is reported as stale, may have been applied
-	bugStampForgets          // a stamp forgets which bytes an earlier call has sent
 )
 
 // One process's requests, and the answers that it gets.
@@ -82,7 +70,6 @@ type modelOpKind byte
 const (
 	opDone modelOpKind = iota
 	opHead
-	opFence
 	opPut
 )
 
@@ -197,19 +184,16 @@ type modelEnds modelTold
 // run plays the process from its start through the engine, with these answers. The signature
 // holds everything that later steps can depend on.
 func (p *modelProcess) run(answers []modelAnswer) (modelNode, string) {
-	store := &modelStore{cfg: p.cfg, script: answers, stamp: StampOf("stamp")}
-	store.g = New(store, &Options{MaxAttempts: 3, FenceMaxAge: EveryWrite, Backoff: func(int) time.Duration { return 0 }})
+	store := &modelStore{cfg: p.cfg, script: answers}
+	store.g = New(store, &Options{MaxAttempts: 3, Backoff: func(int) time.Duration { return 0 }})
+	openWith(store.g, withoutItems{})
 	n := modelNode{answers: answers}
 	for i, call := range p.calls {
 		told, ended := store.play(call, p.cfg.writes[call].onlyUnsettled && n.told[i-1].kind != toldUnknown)
 		if !ended {
 			n.op, n.first = store.asked, store.asks == 1
 			w := store.w
-			var observed modelAnswer // what the next write relies on
-			if n.op.kind == opFence {
-				observed = store.observed
-			}
-			return n, fmt.Sprint(observed, n.op, n.first, n.told, w.unanswered != nil, w.failures, store.sent, store.answered, maps.Collect(w.g.options.Memory.(*processMemory).m.All()), store.stampState())
+			return n, fmt.Sprint(n.op, n.first, n.told, w.unanswered != nil, w.failures, w.protocol.(*itemWrite).lostCopies, store.sent, store.answered)
 		}
 		n.told = append(n.told, told)
 	}
@@ -222,7 +206,6 @@ type modelStore struct {
 	cfg    *modelConfig
 	script []modelAnswer
 	g      *Guard
-	stamp  *Stamp
 	asked  modelOp
 
 	call     int
@@ -231,7 +214,6 @@ type modelStore struct {
 	cancel   context.CancelFunc
 	attempt  uint8
 	sent     modelRequest
-	observed modelAnswer // the last observation of the object
 	answered modelAnswerKind
 }
 
@@ -244,25 +226,13 @@ func (s *modelStore) play(call int, skip bool) (told modelTold, ended bool) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	s.call, s.asks, s.cancel, s.attempt, s.sent, s.answered = call, 0, cancel, 0, modelRequest{}, 0
-	s.observed = modelAnswer{}
-	o := PutOptions{Sequence: c.sequence, CreateOnly: c.createOnly, ExpectAbsent: c.expectAbsent, AcceptRepeatableETag: c.accept}
+
+	o := PutOptions{Sequence: c.sequence, CreateOnly: c.createOnly}
 	if c.kms {
 		o.SSE = "aws:kms"
 	}
-	body := []byte{c.content}
-	if c.stamped != 0 {
-		o.Stamp = s.stamp
-		body = fmt.Append(nil, s.stamp, c.stamped)
-	}
-	if s.cfg.bug == bugStampForgets {
-		private.Field(s.stamp).Sent = nil
-	}
-	s.w = s.g.newWrite(Token{}, modelKey(c.key), putSpec(o), Bytes(body), o)
+	s.w = s.g.newWrite(partialToken(IssuerID{1}, modelScopeName, c.number, ""), "key", putSpec(o), Bytes([]byte{c.content}), o)
 	s.w.res.Record = s.cfg.record(call, 0)
-	if c.deletes {
-		s.w.spec = deleteSpec(DeleteOptions{Absent: true})
-	}
-	s.w.spec.uniqueBytes, s.w.spec.reserved = c.content == 0, !c.readsFence // the bytes of content 0 carry the write id
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
@@ -280,25 +250,7 @@ func (s *modelStore) play(call int, skip bool) (told modelTold, ended bool) {
 	return s.told(s.w.run(ctx)), true
 }
 
-// stampState is what the process knows about its stamped writes.
-func (s *modelStore) stampState() (state []string) {
-	last, _ := s.g.stamped.m.Get(modelKey(0))
-	sent, _ := private.Field(s.stamp).Sent.(sends)
-	for sum, first := range sent {
-		state = append(state, fmt.Sprint(sum, first.by.record, first.repeated, last.record, last.moment < first.moment))
-	}
-	slices.Sort(state)
-	return state
-}
-
 const modelScopeName = "s"
-
-func modelKey(k int) string {
-	if k == 1 {
-		return ScopeFenceKey("", modelScopeName)
-	}
-	return "key" + strconv.Itoa(k)
-}
 
 // told is how a caller interprets err, according to the guard's documentation.
 func (s *modelStore) told(err error) modelTold {
@@ -313,23 +265,14 @@ func (s *modelStore) told(err error) modelTold {
 			}
 		}
 		return modelTold{toldNo, "failed: no answer"}
-	case r.Reason == ErrOutcomeUnknown && s.cfg.bug == bugFenceStale && refusedByClaim(r.Err):
-		return modelTold{toldSuperseded, "stale by the scope fence, may have been applied"}
 	case r.Reason == ErrOutcomeUnknown && s.cfg.bug == bugUnknownFails:
 		return modelTold{toldNo, "failed"}
 	case r.Reason == ErrOutcomeUnknown:
 		return modelTold{toldUnknown, r.Reason.Error()}
-	case r.Claim != nil:
-		return modelTold{toldNo, r.Reason.Error() + " of the scope"}
 	case r.MayHaveApplied:
 		return modelTold{toldSuperseded, r.Reason.Error() + ", may have been applied"}
 	}
 	return modelTold{toldNo, r.Reason.Error()}
-}
-
-func refusedByClaim(err error) bool {
-	var r *Refusal
-	return errors.As(err, &r) && r.Claim != nil
 }
 
 func (s *modelStore) ask(op modelOp) modelAnswer {
@@ -342,21 +285,15 @@ func (s *modelStore) ask(op modelOp) modelAnswer {
 	return a
 }
 
-func (s *modelStore) URL(key string) string { return key }
+func (s *modelStore) URL(key string) string { return "s3://b/" + key }
 
-func (s *modelStore) Settings(context.Context) (Settings, error) {
-	return Settings{Versioning: VersioningOff, UniqueETags: s.cfg.uniqueETags}, nil
+// Get denies a read of the fence, so that the writer keeps the one that it has.
+func (s *modelStore) Get(context.Context, string, ReadOptions) (Object, io.ReadCloser, error) {
+	return Object{}, nil, ErrDenied
 }
 
-func (s *modelStore) Head(ctx context.Context, key string, _ HeadOptions) (Object, error) {
-	op := modelOp{kind: opHead, call: uint8(s.call)}
-	if key != s.w.key {
-		op.kind = opFence
-	}
-	a := s.ask(op)
-	if op.kind == opHead {
-		s.observed = a
-	}
+func (s *modelStore) Head(ctx context.Context, _ string, _ HeadOptions) (Object, error) {
+	a := s.ask(modelOp{kind: opHead, call: uint8(s.call)})
 	switch {
 	case a.kind == ansCanceled:
 		s.cancel()
@@ -364,16 +301,16 @@ func (s *modelStore) Head(ctx context.Context, key string, _ HeadOptions) (Objec
 	case a.kind == ansFailed:
 		return Object{}, errors.New("500")
 	case a.call == 0:
-		return Object{}, ErrNotFound
+		return Object{Date: permitDate(0)}, ErrNotFound
 	}
 	r := s.cfg.record(int(a.call)-1, a.attempt)
 	if mine := s.w.res.Record; s.cfg.bug == bugEqualPasses && r.Fence() == mine.Fence() && r.WriteID != mine.WriteID {
 		r.Number-- // to decide, that is the same as <= instead of <
 	}
-	return Object{ETag: modelETag(a.etag), Headers: Headers{Metadata: map[string]string{RecordKey: r.String()}}}, nil
+	return Object{Date: permitDate(0), ETag: modelETag(a.etag), Headers: Headers{Metadata: map[string]string{RecordKey: r.String()}}}, nil
 }
 
-func (s *modelStore) Put(ctx context.Context, _ string, req PutRequest) (PutResult, error) {
+func (s *modelStore) Put(_ context.Context, _ string, req PutRequest) (PutResult, error) {
 	// Unread bytes are not sent, and the engine relies on that.
 	if _, err := io.Copy(io.Discard, req.Body.Reader()); err != nil {
 		return PutResult{}, err
@@ -405,7 +342,7 @@ func (s *modelStore) Put(ctx context.Context, _ string, req PutRequest) (PutResu
 		return PutResult{}, ErrDenied
 	case ansCanceled:
 		s.cancel()
-		return PutResult{}, ctx.Err()
+		return PutResult{}, context.Canceled
 	}
 	return PutResult{}, errors.New("no answer")
 }
@@ -420,31 +357,25 @@ func modelETagID(s string) uint8 {
 	return uint8(n)
 }
 
-// ETags: 1 to 4 are the MD5 of those contents, 5 and up of the bytes that carry a write id,
+// ETags: 1 to 4 are the MD5 of those contents,
 // and from firstUnique on each belongs to a single applied request.
 const firstUnique = 16
 
 func (cfg *modelConfig) etagOf(call int, landing uint8) uint8 {
 	c := cfg.writes[call]
-	switch {
-	case cfg.uniqueETags || c.kms:
+	if cfg.uniqueETags || c.kms {
 		return firstUnique + uint8(call)*4 + landing
-	case c.content == 0:
-		return 5 + uint8(call)
 	}
 	return c.content
 }
 
 func (cfg *modelConfig) record(call int, attempt uint8) Record {
 	c := cfg.writes[call]
-	r := Record{
+	return Record{
 		Issuer: IssuerID{1}, Scope: modelScopeName, Number: c.number, Sequence: c.sequence,
 		WriteID: WriteID{c.id, attempt}, State: Live,
 	}
-	if c.deletes {
-		r.State = Deleted
-	}
-	return r
+
 }
 
 // The configuration.
@@ -456,12 +387,11 @@ const (
 )
 
 type modelState struct {
-	obj    [2]modelObject
-	before modelObject // what obj[0] was before, for bugTornHead only
+	obj    modelObject
+	before modelObject // what obj was before, for bugTornHead only
 	landed [modelMaxWrites]uint8
 	procs  [modelMaxProcs]modelProcState
 	left   [4]uint8 // faults: lost, copies, errors, cancels
-	begun  uint8    // bit c: call c began after the claim reported success
 }
 
 type modelObject struct {
@@ -480,9 +410,6 @@ const (
 	badRefused    = "told that nothing changed, and it did"
 	badSuperseded = "told that it was superseded, and it landed after that"
 	badReader     = "told success, and a reader sees something older"
-	badClaim      = "it began after the claim of a newer owner, and landed"
-	// claimLimit is not a bug but the documented limit of the scope fence.
-	claimLimit = "paused between reading the scope fence and its PUT, it landed after the claim of a newer owner"
 )
 
 // A modelExplorer goes through every state of one configuration, breadth first, so
@@ -566,11 +493,9 @@ func (x *modelExplorer) explore(first bool) {
 			x.found[bad] = "-" // found; described below, after the search of this state
 			x.found[bad] = x.story(x.at, next, bad)
 		}
-		if bad == "" || bad == claimLimit {
-			if x.add(next) {
-				x.parents = append(x.parents, uint32(x.at))
-				depths = append(depths, depths[x.at]+1)
-			}
+		if bad == "" && x.add(next) {
+			x.parents = append(x.parents, uint32(x.at))
+			depths = append(depths, depths[x.at]+1)
 		}
 	}
 	x.add(modelState{left: [4]uint8{x.cfg.lost, x.cfg.copies, x.cfg.errors, x.cfg.cancels}})
@@ -624,11 +549,10 @@ func (x *modelExplorer) expand(s modelState) {
 		op := x.procs[p].nodes[s.procs[p].node].op
 		switch op.kind {
 		case opHead:
-			key := x.cfg.writes[op.call].key
-			x.deliver(s, p, seen(s.obj[key]), "")
-			if x.cfg.bug == bugTornHead && s.before.call != 0 && key == 0 {
+			x.deliver(s, p, seen(s.obj), "")
+			if x.cfg.bug == bugTornHead && s.before.call != 0 {
 				torn := seen(s.before)
-				torn.etag = s.obj[0].etag
+				torn.etag = s.obj.etag
 				x.deliver(s, p, torn, "")
 			}
 			if s.left[errs] > 0 {
@@ -637,13 +561,11 @@ func (x *modelExplorer) expand(s modelState) {
 			if s.left[cancels] > 0 {
 				x.deliver(use(s, cancels), p, modelAnswer{kind: ansCanceled}, "")
 			}
-		case opFence:
-			x.deliver(s, p, seen(s.obj[1]), "")
 		case opPut:
 			after, ok, bad := x.land(s, op.req)
 			answer := modelAnswer{kind: ansPrecondition}
 			if ok {
-				answer = modelAnswer{kind: ansOK, etag: after.obj[x.cfg.writes[op.call].key].etag}
+				answer = modelAnswer{kind: ansOK, etag: after.obj.etag}
 			}
 			x.deliver(after, p, answer, bad)
 			if s.left[copies] > 0 {
@@ -712,7 +634,7 @@ func (x *modelExplorer) under(s modelState, p int, req modelRequest) modelState 
 
 // holds reports whether the store would take the request, and whether it could ever again.
 func (x *modelExplorer) holds(s *modelState, req modelRequest) (now, ever bool) {
-	o := s.obj[x.cfg.writes[req.call].key]
+	o := s.obj
 	if req.etag == 0 {
 		return o.call == 0, o.call == 0
 	}
@@ -727,7 +649,7 @@ func (x *modelExplorer) land(s modelState, req modelRequest) (after modelState, 
 	}
 	me := &x.cfg.writes[req.call]
 	for c, n := range s.landed[:len(x.cfg.writes)] {
-		if w := &x.cfg.writes[c]; n > 0 && w.key == me.key && fenceOf(me).Compare(fenceOf(w)) <= 0 {
+		if w := &x.cfg.writes[c]; n > 0 && fenceOf(me).Compare(fenceOf(w)) <= 0 {
 			bad = badOrder
 		}
 	}
@@ -737,17 +659,10 @@ func (x *modelExplorer) land(s modelState, req modelRequest) (after modelState, 
 	case toldSuperseded:
 		bad = cmp.Or(bad, badSuperseded)
 	}
-	if c := x.cfg.claim - 1; c >= 0 && me.key == 0 && me.number < x.cfg.writes[c].number && x.toldOf(&s, c) == toldSuccess {
-		if s.begun>>req.call&1 != 0 {
-			bad = cmp.Or(bad, badClaim)
-		} else {
-			bad = cmp.Or(bad, claimLimit)
-		}
+	if x.cfg.bug == bugTornHead {
+		s.before = s.obj
 	}
-	if me.key == 0 && x.cfg.bug == bugTornHead {
-		s.before = s.obj[0]
-	}
-	s.obj[me.key] = modelObject{req.call + 1, req.attempt, x.cfg.etagOf(int(req.call), s.landed[req.call])}
+	s.obj = modelObject{req.call + 1, req.attempt, x.cfg.etagOf(int(req.call), s.landed[req.call])}
 	s.landed[req.call]++
 	return s, true, bad
 }
@@ -773,9 +688,6 @@ func (x *modelExplorer) deliver(s modelState, p int, a modelAnswer, bad string) 
 	for i := len(was.told); i < len(is.told); i++ {
 		x.told[is.told[i].text]++
 		bad = cmp.Or(bad, x.check(&s, proc.calls[i], is.told[i].kind))
-	}
-	if c := x.cfg.claim - 1; c >= 0 && was.first && x.toldOf(&s, c) == toldSuccess {
-		s.begun |= 1 << was.op.call
 	}
 	x.next(s, bad, func() string {
 		what := x.exchange(&s, was.op, a)
@@ -803,7 +715,7 @@ func (x *modelExplorer) check(s *modelState, call int, told modelToldKind) strin
 			return badSuccess
 		}
 		// badOrder keeps this true afterwards.
-		o := s.obj[me.key]
+		o := s.obj
 		if o.call == 0 || fenceOf(&x.cfg.writes[o.call-1]).Compare(fenceOf(me)) < 0 {
 			return badReader
 		}
@@ -865,11 +777,8 @@ func (x *modelExplorer) story(at int, last modelState, bad string) string {
 func (x *modelExplorer) name(call int) string {
 	w := &x.cfg.writes[call]
 	name := "writer " + fenceOf(w).String()
-	if w.key == 1 {
-		name = "the claim of " + strconv.FormatInt(w.number, 10)
-	}
 	for c := range call {
-		if x.cfg.writes[c].key == w.key && fenceOf(&x.cfg.writes[c]) == fenceOf(w) {
+		if fenceOf(&x.cfg.writes[c]) == fenceOf(w) {
 			name += " again"
 		}
 	}
@@ -877,24 +786,12 @@ func (x *modelExplorer) name(call int) string {
 }
 
 func (x *modelExplorer) bytes(call int) string {
-	switch w := &x.cfg.writes[call]; {
-	case w.key == 1:
-		return "a claim's bytes"
-	case w.deletes:
-		return "a tombstone"
-	case w.content == 0:
-		return "bytes with its write id"
-	default:
-		return "bytes " + string(rune('A'+w.content-1))
-	}
+	return "bytes " + string(rune('A'+x.cfg.writes[call].content-1))
 }
 
 func (x *modelExplorer) etag(id uint8) string {
-	switch {
-	case id < 5:
+	if id < firstUnique {
 		return "md5(" + string(rune('A'+id-1)) + ")"
-	case id < firstUnique:
-		return "md5(" + x.bytes(int(id)-5) + " of " + x.name(int(id)-5) + ")"
 	}
 	return fmt.Sprintf("unique-%d", id-firstUnique)
 }
@@ -915,7 +812,7 @@ func (x *modelExplorer) put(req modelRequest) string {
 }
 
 func (x *modelExplorer) landing(req modelRequest, after modelState) string {
-	return x.put(req) + " -> 200; now " + x.object(after.obj[x.cfg.writes[req.call].key])
+	return x.put(req) + " -> 200; now " + x.object(after.obj)
 }
 
 // exchange describes a process's request and its answer.
@@ -928,8 +825,6 @@ func (x *modelExplorer) exchange(after *modelState, op modelOp, a modelAnswer) s
 		return who + " looks: 500"
 	case op.kind == opHead:
 		return who + " looks: " + x.object(modelObject{a.call, a.attempt, a.etag})
-	case op.kind == opFence:
-		return who + " reads the scope fence: " + x.object(modelObject{a.call, a.attempt, a.etag})
 	case a.kind == ansOK:
 		return who + ": " + x.landing(op.req, *after)
 	}
@@ -941,9 +836,9 @@ func (x *modelExplorer) exchange(after *modelState, op modelOp, a modelAnswer) s
 // modelTexts are the result texts that the configurations together must produce, so that no part of
 // the engine is silently skipped.
 var modelTexts = []string{
-	"created", "replaced", "deleted", "already-applied",
+	"created", "replaced", "already-applied",
 	"stale token", "stale token, may have been applied", "outcome unknown",
-	"replayed token", "object exists", "repeatable ETag",
+	"replayed token", "object exists",
 	"failed: conflict", "failed: access denied", "failed: context canceled", "failed: no answer",
 }
 
@@ -1036,11 +931,27 @@ func modelLevel() int {
 // collapse unnoticed.
 var modelFewest = [3]int{400_000, 2_500_000, 20_000_000}
 
-// modelConfigs are all configurations in which the rules are kept.
+// repeatsAnETag reports whether two different writes would give the object the same ETag.
+func (cfg *modelConfig) repeatsAnETag() bool {
+	for i, w := range cfg.writes {
+		for j, other := range cfg.writes[:i] {
+			if cfg.etagOf(i, 0) == cfg.etagOf(j, 0) && (w.id == 0 || w.id != other.id) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// modelConfigs are configurations in which no ETag recurs. Key items ensure that for as long as a request can be applied.
 func modelConfigs(level int) map[string][]modelConfig {
 	pick := func(race, short, long uint8) uint8 { return [3]uint8{race, short, long}[level] }
 	configs := map[string][]modelConfig{}
-	add := func(family string, c modelConfig) { configs[family] = append(configs[family], c) }
+	add := func(family string, c modelConfig) {
+		if !c.repeatsAnETag() {
+			configs[family] = append(configs[family], c)
+		}
+	}
 	same := func(n int) []byte { return slices.Repeat([]byte{1}, n) }
 	kms := func(set int) func(int, *modelWrite) { return func(i int, w *modelWrite) { w.kms = set>>i&1 != 0 } }
 
@@ -1066,47 +977,22 @@ func modelConfigs(level int) map[string][]modelConfig {
 	for _, c := range partitions(3) {
 		for set := range 8 {
 			add("some writers with KMS", modelConfig{writes: modelWriters(c, kms(set)), lost: pick(1, 1, 2), copies: pick(1, 1, 2), errors: pick(0, 1, 1), cancels: pick(0, 0, 1)})
-			// The others delete, or create only, or go straight to their PUT.
-			for others := range 8 {
-				add("tombstones", modelConfig{
-					writes: modelWriters(c, func(i int, w *modelWrite) {
-						w.kms = set>>i&1 != 0
-						if others>>i&1 != 0 {
-							w.deletes, w.content = true, 0
-						}
-					}), lost: pick(0, 1, 2), copies: pick(0, 1, 2),
-				})
-			}
 			add("create only", modelConfig{
-				writes: modelWriters(c, func(i int, w *modelWrite) {
-					w.createOnly = set>>i&1 != 0
-					if i == 1 && !w.createOnly {
-						w.deletes, w.content = true, 0
-					}
-				}), uniqueETags: true, lost: 1, copies: 1,
+				writes: modelWriters(c, func(i int, w *modelWrite) { w.createOnly = set>>i&1 != 0 }), uniqueETags: true, lost: 1, copies: 1,
 			})
-			add("straight to the PUT", modelConfig{
-				writes: modelWriters(c, func(i int, w *modelWrite) { w.kms = set>>i&1 != 0; w.expectAbsent = true }),
-				lost:   1, copies: 1,
-			})
-		}
-	}
-	for _, c := range partitions(2) {
-		for set := range 4 {
-			add("stamps", modelStamps(c, set, pick(1, 1, 2)))
 		}
 	}
 	for _, unique := range []bool{true, false} {
 		sequences := []modelWrite{
-			{number: 5, content: 1}, {number: 6, sequence: 1, content: 1, expectAbsent: true},
-			{number: 6, sequence: 2, content: 1}, {number: 7, content: 1, kms: true},
+			{number: 5, content: 1}, {number: 6, sequence: 1, content: 2},
+			{number: 6, sequence: 2, content: 3}, {number: 7, content: 1, kms: true},
 		}
 		for _, procs := range [][][]int{{{0}, {1, 2}, {3}}, {{0}, {1}, {2}, {3}}, {{0, 1}, {2, 3}}} {
 			add("sequences", modelConfig{uniqueETags: unique, writes: sequences, procs: procs, lost: pick(1, 1, 2), copies: pick(1, 1, 2), errors: pick(0, 1, 2)})
 		}
 		again := []modelWrite{
-			{number: 5, content: 1}, {number: 6, content: 1, id: 9},
-			{number: 6, content: 1, id: 9, onlyUnsettled: true}, {number: 7, content: 1, kms: true},
+			{number: 5, content: 1}, {number: 6, content: 2, id: 9},
+			{number: 6, content: 2, id: 9, onlyUnsettled: true}, {number: 7, content: 1, kms: true},
 		}
 		add("run again", modelConfig{
 			uniqueETags: unique, writes: again, procs: [][]int{{0}, {1, 2}, {3}},
@@ -1116,24 +1002,10 @@ func modelConfigs(level int) map[string][]modelConfig {
 		again[2].onlyUnsettled = false
 		add("run again", modelConfig{uniqueETags: unique, writes: again, lost: 1, copies: 1})
 		replayed := slices.Clone(again)
-		replayed[1].id, replayed[2].id = 0, 0
+		replayed[1].id, replayed[2].id, replayed[2].content = 0, 0, 3
 		add("one fence, two writes", modelConfig{uniqueETags: unique, writes: replayed, lost: 1, copies: 1})
 	}
 	return configs
-}
-
-// modelStamps is a configuration in which one job writes its stamped bytes twice, with other stamped bytes in
-// between. Two other writers have these contents and no stamp, and those in the set kms ask for KMS.
-func modelStamps(contents []byte, kms int, faults uint8) modelConfig {
-	return modelConfig{
-		writes: []modelWrite{
-			{number: 6, sequence: 1, content: 3, stamped: 1}, {number: 6, sequence: 2, content: 4, stamped: 2},
-			{number: 8, content: 3, stamped: 1},
-			{number: 5, content: contents[0], kms: kms&1 != 0}, {number: 7, content: contents[1], kms: kms&2 != 0},
-		},
-		procs: [][]int{{0, 1, 2}, {3}, {4}},
-		lost:  faults, copies: faults,
-	}
 }
 
 func TestModel(t *testing.T) {
@@ -1168,11 +1040,9 @@ func TestModel(t *testing.T) {
 	}
 }
 
-// TestModelETagRuleOff shows that the rule is needed: without it the same
-// bytes let a stale write land.
-func TestModelETagRuleOff(t *testing.T) {
+// TestModelWithoutKeyItems shows that key items are needed: without them, identical content lets a stale write be applied.
+func TestModelWithoutKeyItems(t *testing.T) {
 	m := newModelTotals()
-	accept := func(_ int, w *modelWrite) { w.accept = true }
 	for _, network := range []struct {
 		name         string
 		lost, copies uint8
@@ -1183,7 +1053,7 @@ func TestModelETagRuleOff(t *testing.T) {
 	} {
 		var safe, broken []string
 		for _, c := range partitions(4) {
-			x := m.run(modelConfig{writes: modelWriters(c, accept), lost: network.lost, copies: network.copies}, false)
+			x := m.run(modelConfig{writes: modelWriters(c, nil), lost: network.lost, copies: network.copies}, false)
 			if x.found[badOrder] == "" {
 				safe = append(safe, contentsText(c))
 			} else {
@@ -1207,10 +1077,6 @@ func TestModelETagRuleOff(t *testing.T) {
 // TestModelFindsPlantedMistakes proves the model itself.
 func TestModelFindsPlantedMistakes(t *testing.T) {
 	three := modelWriters([]byte{1, 2, 3}, nil)
-	session := modelScope(true)
-	session.bug, session.lost = bugFenceStale, 1
-	stamps := modelStamps([]byte{1, 1}, 3, 0)
-	stamps.bug = bugStampForgets
 	planted := map[string]struct {
 		cfg  modelConfig
 		want string
@@ -1234,8 +1100,6 @@ func TestModelFindsPlantedMistakes(t *testing.T) {
 		"torn HEAD": {
 			modelConfig{bug: bugTornHead, uniqueETags: true, writes: three}, badOrder,
 		},
-		"stale by the scope fence after a lost answer": {session, badSuperseded},
-		"a stamp forgets what it has sent":             {stamps, badOrder},
 	}
 	for _, name := range slices.Sorted(maps.Keys(planted)) {
 		tt := planted[name]
@@ -1247,49 +1111,6 @@ func TestModelFindsPlantedMistakes(t *testing.T) {
 				t.Errorf("not found: %s", tt.want)
 			}
 		})
-	}
-}
-
-// modelScope is a configuration with a scope fence: an old owner with number 5 and a
-// new one with number 6, who claims the scope and never touches the old one's key.
-func modelScope(fence bool) modelConfig {
-	return modelConfig{
-		writes: []modelWrite{
-			{key: 1, number: 5}, {key: 0, number: 5, content: 1, readsFence: fence},
-			{key: 0, number: 5, sequence: 2, content: 1, readsFence: fence},
-			{key: 1, number: 6},
-		},
-		procs:       [][]int{{0, 1, 2}, {3}},
-		claim:       4,
-		uniqueETags: true,
-	}
-}
-
-// TestModelScopeFence shows what the scope fence stops, and what it can't.
-func TestModelScopeFence(t *testing.T) {
-	m := newModelTotals()
-	cfg := modelScope(true)
-	cfg.lost, cfg.copies, cfg.errors, cfg.cancels = 2, 2, 1, 1
-	m.run(cfg, false)
-	t.Log(m)
-	for v, story := range m.found {
-		if v != claimLimit {
-			t.Errorf("the scope fence fails:\n%s", story)
-		}
-	}
-	if m.found[claimLimit] == "" {
-		t.Error("its documented limit was not found: is it modelled still?")
-	}
-
-	m = newModelTotals()
-	m.run(modelScope(true), false)
-	t.Logf("its limit:\n%s", m.found[claimLimit])
-
-	m = newModelTotals()
-	m.run(modelScope(false), false)
-	t.Logf("without it:\n%s", m.found[badClaim])
-	if m.found[badClaim] == "" {
-		t.Error("without a scope fence no old owner was found to write after the claim")
 	}
 }
 
@@ -1324,7 +1145,7 @@ func TestModelRepeatingProxy(t *testing.T) {
 func TestModelMerges(t *testing.T) {
 	for _, cfg := range []modelConfig{
 		{uniqueETags: true, writes: modelWriters([]byte{1, 1}, nil), lost: 2, copies: 2, errors: 2, cancels: 1},
-		{writes: modelWriters([]byte{1, 1, 1}, func(_ int, w *modelWrite) { w.accept = true }), lost: 1, copies: 1},
+		{writes: modelWriters([]byte{1, 1, 1}, nil), lost: 1, copies: 1},
 	} {
 		merged := newModelExplorer(cfg, modelProcesses{}.get)
 		merged.explore(false)

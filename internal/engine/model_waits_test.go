@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// The model of the waits in a scope for workers; see model_doc_test.go. It has the ticks and the clocks of the model of
+// The model of the waits in a shared scope; see model_doc_test.go. It has the ticks and the clocks of the model of
 // permits. The engine's own code decides whom the fence admits, when a wait ends, and when an attempt is dead.
 
-// An fmFence has the floor of a scope for workers. The old worker has token 1, and a repair raises the floor to 2.
+// An fmFence has the floor of a shared scope. The old worker has token 1, and a repair raises the floor to 2.
 type fmFence struct {
 	floor int64
 	quiet pmTick
@@ -115,7 +115,7 @@ func (c *fmConfig) goesOn(s fmState, date pmTick) bool {
 	case fmRemoved:
 		return f.gaveBack() && (date > s.dead || c.bug == "items are removed without a wait")
 	case fmRepaired:
-		return s.fence.floor != 1 && f.refuseWorker(Record{Number: 2}, "s3://b/k", date.date()) == nil
+		return s.fence.floor != 1 && f.refuseWorker(Record{Number: 2}, "s3://b/k") == nil && date.date().After(f.Quiet)
 	}
 	view := itemView{item: keyItem{open: []itemAttempt{{names: namesAny, dead: s.dead.date()}}}, earlier: date.date()}
 	return s.dead != 0 && decideItem(fmPut, view).action != wait
@@ -129,7 +129,7 @@ func (c *fmConfig) workerSteps(s fmState, date pmTick, yield func(string, fmStat
 			s.read.floor = 1
 		}
 		s.worker = fmOver
-		if s.read.scope(0).refuseWorker(Record{Number: 1}, "s3://b/k", s.head.date()) == nil {
+		if f := s.read.scope(0); f.refuseWorker(Record{Number: 1}, "s3://b/k") == nil && s.head.date().After(f.Quiet) {
 			s.worker = fmAdmitted
 		}
 		s.read = fmFence{}

@@ -19,19 +19,15 @@ type site struct {
 	owns []string
 }
 
-// onSite runs f in fake time, for a shared and an exclusive scope.
+// onSite runs f in fake time.
 func onSite(t *testing.T, f func(s site)) {
-	for name, owns := range map[string][]string{"shared": nil, "exclusive": {"s3://mem/www/"}} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				s := site{&exclusiveFixture{T: t, store: mems3.New()}, owns}
-				if created, err := s.guard(nil).MakeNumbered(t.Context(), "site", owns...); !created || err != nil {
-					t.Fatal(created, err)
-				}
-				f(s)
-			})
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := site{&exclusiveFixture{T: t, store: mems3.New()}, []string{"s3://mem/www/"}}
+		if created, err := s.guard(nil).MakeNumbered(t.Context(), "site", s.owns...); !created || err != nil {
+			t.Fatal(created, err)
+		}
+		f(s)
+	})
 }
 
 // deploy claims a number in a process of its own, and writes it to a key.
@@ -40,7 +36,7 @@ func (s site) deploy(run, attempt int64) (engine.Token, error) {
 	defer g.Release(s.Context())
 	tok, _, err := g.ClaimNumber(s.Context(), "site", n, nil)
 	if err == nil {
-		_, err = g.Put(s.Context(), tok, "www/index", engine.Bytes([]byte(n.String())), &engine.PutOptions{AcceptRepeatableETag: true})
+		_, err = g.Put(s.Context(), tok, "www/index", engine.Bytes([]byte(n.String())), nil)
 	}
 	return tok, err
 }
@@ -136,10 +132,7 @@ func TestNumberWaitsForFormerOwner(t *testing.T) {
 		_, err = dead.Put(s.Context(), tok, "www/index", engine.Bytes(nil), nil)
 		s.is(err, nil)
 		tok, _, err = s.guard(&engine.Options{NoWait: true}).ClaimNumber(s.Context(), "site", engine.Number{Run: 42}, nil)
-		if s.owns == nil {
-			s.is(err, nil)
-			return
-		}
+
 		if s.is(err, engine.ErrLeaseHeld); tok.Label() != "42" || !strings.Contains(err.Error(), "token 41.2 ") {
 			s.Fatal(tok, err)
 		}
@@ -156,19 +149,10 @@ func TestOneSourceOfNumbers(t *testing.T) {
 		s.is(err, engine.ErrMissingToken)
 		_, err = g.MakeExclusive(ctx, "site", engine.ExclusiveOptions{Issuer: jobIssuerID, Owns: []string{"s3://mem/www/"}})
 		s.is(err, engine.ErrIssuerMismatch)
-		if s.owns == nil {
-			_, err = g.MakeNumbered(ctx, "site", "s3://mem/www/")
-			s.is(err, engine.ErrInvalid)
-		}
 
 		_, _, err = g.ClaimNumber(ctx, "job", engine.Number{Run: 1}, nil)
 		s.is(err, engine.ErrIssuerRefuses)
-		if s.owns == nil {
-			tok, _ := engine.NewToken(jobIssuerID, "job", 1)
-			_, err = g.Claim(ctx, tok, nil)
-		} else {
-			_, err = g.MakeExclusive(ctx, "job", engine.ExclusiveOptions{Issuer: jobIssuerID, Owns: []string{"s3://mem/out/"}})
-		}
+		_, err = g.MakeExclusive(ctx, "job", engine.ExclusiveOptions{Issuer: jobIssuerID, Owns: []string{"s3://mem/out/"}})
 		s.is(err, nil)
 		_, _, err = g.ClaimNumber(ctx, "job", engine.Number{Run: 1}, nil)
 		s.is(err, engine.ErrIssuerMismatch)
@@ -216,32 +200,18 @@ func TestNumbersAtTheirLimits(t *testing.T) {
 	e.deeplyEqual(engine.NumberedIssuer().Label(9e18), "9000000000000000000")
 }
 
-func TestMakeNumberedSharedScope(t *testing.T) {
-	makes := func(e *exclusiveFixture, wantCreated bool, want error) {
-		e.Helper()
-		created, err := e.guard(nil).MakeNumbered(e.Context(), "site")
-		e.is(err, want)
-		e.deeplyEqual(created, wantCreated)
-	}
-	withoutScopes(t, "stores 1, and then only reads", func(e *exclusiveFixture) {
-		makes(e, true, nil)
-		fence := e.store.Newest(siteFence)
-		if r, err := engine.ParseRecord(fence.Metadata[engine.RecordKey]); err != nil || r.Number != 1 || fence.ContentType != "application/json" {
-			e.Errorf("the fence is %+v", fence.Object)
+func TestNumberedScopeNeedsAPrefix(t *testing.T) {
+	withoutScopes(t, "a new one", func(e *exclusiveFixture) {
+		e.is(errorOf(e.guard(nil).MakeNumbered(e.Context(), "site")), engine.ErrInvalid)
+		e.holds(siteFence, "absent")
+	})
+	withoutScopes(t, "an unconverted one", func(e *exclusiveFixture) {
+		plantUnconverted(e.store, e.scopeToken(engine.NumberedIssuer(), "site", 1, ""))
+		for _, err := range []error{errorOf(e.guard(nil).MakeNumbered(e.Context(), "site", memHome+"www/")), e.claimBuild(e.Context(), e.guard(nil), "site", 7)} {
+			if e.is(err, engine.ErrUnconverted); !strings.Contains(err.Error(), "s3fence leave --scope site PREFIX") {
+				e.Error(err)
+			}
 		}
-		e.deeplyEqual(e.sortedRequests("", func() { makes(e, false, nil) }), []string{"head " + siteFence})
-	})
-	withoutScopes(t, "after another maker", func(e *exclusiveFixture) {
-		e.aheadOfFirst("put", siteFence, func() { makes(e, true, nil) })
-		makes(e, false, nil)
-	})
-	withoutScopes(t, "after another maker and its first build", func(e *exclusiveFixture) {
-		e.aheadOfFirst("put", siteFence, func() { makes(e, true, nil); site{exclusiveFixture: e}.deploys(7, 0, nil) })
-		makes(e, false, nil)
-	})
-	withoutScopes(t, "without the right to write", func(e *exclusiveFixture) {
-		e.denyUnder("put", "")
-		makes(e, false, engine.ErrDenied)
 	})
 }
 

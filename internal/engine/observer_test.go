@@ -26,24 +26,15 @@ func (o *observer) Begin(ctx context.Context, op engine.Operation) (context.Cont
 
 // numbers is an issuer that counts its requests.
 type numbers struct {
-	last int64
-	ctx  context.Context // of the last request
-	err  error
+	*engine.MemTable
+	ctx context.Context // of the last request
 }
 
 func (n *numbers) Issue(ctx context.Context, scope string) (engine.Token, error) {
 	engine.CountRequest(ctx)
 	engine.CountRequest(ctx)
-	n.last++
 	n.ctx = ctx
-	if n.err != nil {
-		return engine.Token{}, n.err
-	}
-	return engine.NewToken(testIssuer, scope, n.last)
-}
-
-func (n *numbers) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
-	return n.Issue(ctx, claim.Scope)
+	return n.MemTable.Issue(ctx, scope)
 }
 
 func (n *numbers) IssueFor(ctx context.Context, scope, _ string) (engine.Token, error) {
@@ -51,38 +42,31 @@ func (n *numbers) IssueFor(ctx context.Context, scope, _ string) (engine.Token, 
 }
 
 func observing(s engine.Store, o *observer) *engine.Guard {
-	return engine.New(s, &engine.Options{
-		Observer: o, RootStore: mems3.New(), Backoff: func(int) time.Duration { return 0 }, MaxAttempts: 2,
+	return sharing(s, engine.Options{
+		Observer: o, Backoff: func(int) time.Duration { return 0 }, MaxAttempts: 2,
 	})
 }
 
 func TestObserver(t *testing.T) {
-	m, o, iss := mems3.New(), &observer{}, &numbers{last: 6}
+	m, o := mems3.New(), &observer{}
+	iss := &numbers{MemTable: scopeOf(m).table}
+	iss.Counter.Number = 6
 	g := observing(m, o)
-	s, err := g.OpenSession(t.Context(), iss, testScope, nil)
+	_, err := g.Issue(t.Context(), iss, testScope)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if iss.ctx.Value(traced{}) != engine.OpIssue {
 		t.Error("the issuer did not get the observer's context")
 	}
-	o.Want(t,
-		"issue nightly/report : issued, token 7, 2 requests",
-		"claim nightly/report s3://mem/.s3fence/scopes/nightly/report.json: claimed, token 7, 2 requests")
-
-	if _, err := s.Put(t.Context(), "k", engine.Bytes([]byte("x")), nil); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.Put(t.Context(), "k", engine.Bytes([]byte("y")), &engine.PutOptions{SSE: "aws:kms"}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.Delete(t.Context(), "k", nil); err != nil {
-		t.Fatal(err)
-	}
+	o.Want(t, "issue nightly/report : issued, token 7, 2 requests")
+	mustPut(t, g, 7, "k", "x", nil)
+	mustPut(t, g, 7, "k", "y", &engine.PutOptions{Sequence: 2})
+	mustDelete(t, g, 7, "k", &engine.DeleteOptions{Sequence: 3})
 	o.Want(t,
 		"put nightly/report s3://mem/k: created, token 7, 2 requests",
 		"put nightly/report s3://mem/k: replaced, token 7, 2 requests",
-		"delete nightly/report s3://mem/k: deleted, token 7, 1 requests")
+		"delete nightly/report s3://mem/k: deleted, token 7, 2 requests")
 
 	// A late writer is an outcome; what can't be done is a failure.
 	_, err = observing(m, o).Put(t.Context(), token(t, 5), "k", engine.Bytes(nil), kms)
@@ -105,23 +89,25 @@ func TestObserver(t *testing.T) {
 	}
 	o.Want(t)
 
-	// A rolled-back counter is refused because it is below the scope fence.
-	iss.last = 2
-	_, err = g.Issue(t.Context(), iss, testScope)
-	wantRefusal(t, err, engine.ErrIssuerRefuses)
-	iss.err = errLost
-	if _, err := g.IssueFor(t.Context(), iss, testScope, "event"); !errors.Is(err, errLost) {
+	iss.Refusal = errLost
+	shared, err := g.OpenShared(t.Context(), iss, testScope)
+	if err == nil {
+		_, _, err = shared.IssueFor(t.Context(), "event")
+	}
+	if !errors.Is(err, errLost) {
 		t.Fatal(err)
 	}
+	iss.Refusal, iss.Counter.Issuer = nil, otherID
+	wantRefusal(t, errorOf(g.Issue(t.Context(), iss, testScope)), engine.ErrIssuerMismatch)
 	o.Want(t,
-		"issue nightly/report : refused issuer-refuses, token 0, 2 requests, held 7",
-		"issue nightly/report : failed failed, token 0, 2 requests")
+		"issue nightly/report : failed failed, token 0, 2 requests",
+		"issue nightly/report : refused issuer-mismatch, token 0, 2 requests")
 }
 
 func TestOperationsAreLogged(t *testing.T) {
 	var log strings.Builder
 	m := mems3.New()
-	g := engine.New(m, &engine.Options{RootStore: mems3.New(), Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	g := sharing(m, engine.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	mustPut(t, g, 7, "k", "x", nil)
 	if log.Len() != 0 {
 		t.Errorf("at info level: %s", &log)

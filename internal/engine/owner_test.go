@@ -15,27 +15,13 @@ import (
 
 const jobOwnersKey = ".s3fence/claims/job.json"
 
-// inBothKinds runs f with the tokens of the exclusive scope, and with those of a shared one.
-func inBothKinds(t *testing.T, f func(e *exclusiveFixture, token func(int64) engine.Token)) {
-	t.Run("exclusive", func(t *testing.T) { withExclusiveFixture(t, func(e *exclusiveFixture) { f(e, e.token) }) })
-	t.Run("shared", func(t *testing.T) {
-		withExclusiveFixture(t, func(e *exclusiveFixture) {
-			f(e, func(n int64) engine.Token {
-				tok, err := engine.NewToken(jobIssuerID, "shared", n)
-				e.is(err, nil)
-				return tok
-			})
-		})
-	})
-}
-
 func TestOwnersKeepsTheLast100(t *testing.T) {
-	inBothKinds(t, func(e *exclusiveFixture, token func(int64) engine.Token) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		for n := range int64(105) {
 			time.Sleep(time.Minute)
-			e.claimAs(fmt.Sprint("u", n+1), token(n+1))
+			e.claimAs(fmt.Sprint("u", n+1), e.token(n+1))
 		}
-		owners := e.owners(token(1).Scope())
+		owners := e.owners("job")
 		want := engine.Owner{Issuer: jobIssuerID, Number: 105, User: "u105", Host: "web1", Label: "job of u105", Start: time.Now().UTC()}
 		if len(owners) != 100 || owners[0] != want || owners[99].User != "u6" {
 			e.Fatalf("%d owners, from %v to %v", len(owners), owners[0], owners[len(owners)-1])
@@ -44,19 +30,19 @@ func TestOwnersKeepsTheLast100(t *testing.T) {
 }
 
 func TestOwnersOfRacingClaims(t *testing.T) {
-	inBothKinds(t, func(e *exclusiveFixture, token func(int64) engine.Token) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		// The second owner claims and is recorded between the first one's read and write.
 		var first sync.Once
 		e.store.Before = func(op, key string) error {
 			if race := false; op == "put" && strings.Contains(key, "/claims/") {
 				if first.Do(func() { race = true }); race {
-					e.claimAs("bob", token(2))
+					e.claimAs("bob", e.token(2))
 				}
 			}
 			return nil
 		}
-		e.claimAs("ann", token(1))
-		if o := e.owners(token(1).Scope()); len(o) != 2 || o[0].User != "bob" || o[1].User != "ann" {
+		e.claimAs("ann", e.token(1))
+		if o := e.owners("job"); len(o) != 2 || o[0].User != "bob" || o[1].User != "ann" {
 			e.Fatalf("owners: %v", o)
 		}
 	})
@@ -75,9 +61,9 @@ func TestJoiningAndDryRunsRecordNoOwner(t *testing.T) {
 }
 
 func TestStaleRefusalsNameTheOwner(t *testing.T) {
-	inBothKinds(t, func(e *exclusiveFixture, token func(int64) engine.Token) {
-		e.claimAs("bob", token(2))
-		_, err := e.guard(nil).Claim(e.Context(), token(3), nil) // which records nobody
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
+		e.claimAs("bob", e.token(2))
+		_, err := e.guard(nil).Claim(e.Context(), e.token(3), nil) // which records nobody
 		e.is(err, nil)
 		reads := 0
 		e.store.Before = func(_, key string) error {
@@ -89,10 +75,10 @@ func TestStaleRefusalsNameTheOwner(t *testing.T) {
 		refused := func(g *engine.Guard, user string) {
 			e.Helper()
 			reads = 0
-			_, claimErr := g.Claim(e.Context(), token(1), nil)
+			_, claimErr := g.Claim(e.Context(), e.token(1), nil)
 			errs := []error{claimErr}
 			for i := range 20 {
-				_, err := g.Put(e.Context(), token(1), fmt.Sprint("out/", i), engine.Bytes(nil), nil)
+				_, err := g.Put(e.Context(), e.token(1), fmt.Sprint("out/", i), engine.Bytes(nil), nil)
 				errs = append(errs, err)
 			}
 			for _, err := range errs {
@@ -107,7 +93,7 @@ func TestStaleRefusalsNameTheOwner(t *testing.T) {
 			}
 		}
 		refused(e.as("ann"), "")
-		e.claimAs("cy", token(4))
+		e.claimAs("cy", e.token(4))
 		refused(e.as("ann"), "cy")
 	})
 }
@@ -115,7 +101,7 @@ func TestStaleRefusalsNameTheOwner(t *testing.T) {
 func TestOwnersAreAdvisory(t *testing.T) {
 	for name, fault := range map[string]error{"denied": engine.ErrDenied, "no answer": errNoAnswer} {
 		t.Run(name, func(t *testing.T) {
-			inBothKinds(t, func(e *exclusiveFixture, token func(int64) engine.Token) {
+			withExclusiveFixture(t, func(e *exclusiveFixture) {
 				e.store.Before = func(_, key string) error {
 					if strings.Contains(key, "/claims/") {
 						return fault
@@ -123,8 +109,8 @@ func TestOwnersAreAdvisory(t *testing.T) {
 					return nil
 				}
 				begun := time.Now()
-				e.claimAs("bob", token(2))
-				_, err := e.as("ann").Claim(e.Context(), token(1), nil)
+				e.claimAs("bob", e.token(2))
+				_, err := e.as("ann").Claim(e.Context(), e.token(1), nil)
 				if e.is(err, engine.ErrStale); errors.Is(err, fault) || time.Since(begun) > 10*time.Second {
 					e.Fatalf("after %v: %v", time.Since(begun), err)
 				}
@@ -163,14 +149,14 @@ func TestOwnersTextsAreBounded(t *testing.T) {
 }
 
 func TestWatchClaim(t *testing.T) {
-	inBothKinds(t, func(e *exclusiveFixture, token func(int64) engine.Token) {
-		e.claimAs("ann", token(1))
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
+		e.claimAs("ann", e.token(1))
 		ctx, cancel := context.WithTimeout(e.Context(), time.Hour)
 		defer cancel()
-		e.is(e.as("ann").WatchClaim(ctx, token(1), time.Minute), context.DeadlineExceeded)
-		e.is(e.as("ann").WatchClaim(ctx, token(1), 0), engine.ErrInvalid)
+		e.is(e.as("ann").WatchClaim(ctx, e.token(1), time.Minute), context.DeadlineExceeded)
+		e.is(e.as("ann").WatchClaim(ctx, e.token(1), 0), engine.ErrInvalid)
 
-		e.claimAs("bob", token(2))
+		e.claimAs("bob", e.token(2))
 		begun := time.Now()
 		e.store.Before = func(_, _ string) error {
 			if time.Since(begun) < 2*time.Minute {
@@ -178,7 +164,7 @@ func TestWatchClaim(t *testing.T) {
 			}
 			return nil
 		}
-		err := e.as("ann").WatchClaim(e.Context(), token(1), time.Minute)
+		err := e.as("ann").WatchClaim(e.Context(), e.token(1), time.Minute)
 		if e.is(err, engine.ErrStale); time.Since(begun) != 2*time.Minute || !strings.Contains(err.Error(), "claimed with 2 by bob@web1") {
 			e.Fatalf("after %v: %v", time.Since(begun), err)
 		}
@@ -186,8 +172,8 @@ func TestWatchClaim(t *testing.T) {
 }
 
 func TestWatchClaimNamesAnOwnerThatIsRecordedLate(t *testing.T) {
-	inBothKinds(t, func(e *exclusiveFixture, token func(int64) engine.Token) {
-		e.claimAs("ann", token(1))
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
+		e.claimAs("ann", e.token(1))
 		begun := time.Now()
 		e.store.Before = func(_, key string) error {
 			if strings.Contains(key, "/claims/") && time.Since(begun) == 0 { // only bob's first request
@@ -196,8 +182,8 @@ func TestWatchClaimNamesAnOwnerThatIsRecordedLate(t *testing.T) {
 			return nil
 		}
 		ended := make(chan error)
-		go func() { ended <- e.as("ann").WatchClaim(e.Context(), token(1), 2500*time.Millisecond) }()
-		e.claimAs("bob", token(2))
+		go func() { ended <- e.as("ann").WatchClaim(e.Context(), e.token(1), 2500*time.Millisecond) }()
+		e.claimAs("bob", e.token(2))
 		if err := <-ended; !strings.Contains(err.Error(), "claimed with 2 by bob@web1") {
 			e.Fatal(err)
 		}

@@ -84,14 +84,18 @@ func TestLargePartsOfAnotherUploadWithTheSameID(t *testing.T) {
 
 // Identical content is a repeat, however it is cut and encrypted, and whatever is known of its parts.
 func TestPartsRepeatedFromANewUpload(t *testing.T) {
+	type bucket struct {
+		unique bool
+		sse    string
+	}
 	metadata := engine.Headers{Metadata: map[string]string{engine.MD5Key: encodedMD5("one")}}
 	for name, c := range map[string]struct {
-		bucket        engine.Settings
+		bucket        bucket
 		first, second engine.PutOptions
 	}{
 		"plain":              {},
-		"unique ETags":       {engine.Settings{UniqueETags: true}, engine.PutOptions{Headers: metadata}, engine.PutOptions{}},
-		"KMS by default":     {engine.Settings{DefaultSSE: "aws:kms"}, engine.PutOptions{SSE: "AES256"}, engine.PutOptions{}},
+		"unique ETags":       {bucket{unique: true}, engine.PutOptions{Headers: metadata}, engine.PutOptions{}},
+		"KMS by default":     {bucket{sse: "aws:kms"}, engine.PutOptions{SSE: "AES256"}, engine.PutOptions{}},
 		"KMS at first":       {first: engine.PutOptions{SSE: "aws:kms", Headers: metadata}},
 		"KMS later":          {second: engine.PutOptions{SSE: "aws:kms"}},
 		"an outdated MD5":    {first: engine.PutOptions{Headers: engine.Headers{Metadata: map[string]string{engine.MD5Key: encodedMD5("old")}}}},
@@ -101,7 +105,7 @@ func TestPartsRepeatedFromANewUpload(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			onEachStagingStore(t, func(e *exclusiveFixture) {
 				e.store.SmallParts = true
-				e.store.Bucket.DefaultSSE, e.store.Bucket.UniqueETags = c.bucket.DefaultSSE, c.bucket.UniqueETags
+				e.store.Bucket.DefaultSSE, e.store.UniqueETags = c.bucket.sse, c.bucket.unique
 				g := engine.New(withChecksums(e.store, dropChecksum), nil)
 				first, unsized := e.uploadOf(g, c.first, "one"), e.uploadOf(g, c.second, "o", "ne")
 				unsized.sent[0].Size = 0 // as from a copy of a whole object

@@ -25,7 +25,7 @@ func TestWhenStagedBytesAreKept(t *testing.T) {
 		"stale without a record":  {&Refusal{Reason: ErrStale, Offered: own}, false},
 		"it exists":               {&Refusal{Reason: ErrExists, Offered: own, Held: &own}, false},
 		"in doubt":                {&Refusal{Reason: ErrOutcomeUnknown}, true},
-		"possible later":          {&Refusal{Reason: ErrRepeatableETag, PossibleFrom: time.Unix(1, 0)}, true},
+		"possible later":          {&Refusal{Reason: ErrLeaseHeld, PossibleFrom: time.Unix(1, 0)}, true},
 	} {
 		if got := mayComplete(tt.err); got != tt.kept {
 			t.Errorf("%s: kept: %t", name, got)

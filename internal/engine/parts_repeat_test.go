@@ -91,12 +91,12 @@ func TestPartsWithAReusedWriteID(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			onEachStagingStore(t, func(e *exclusiveFixture) {
 				g, id := e.guard(nil), engine.WriteID{1}
-				u := e.programUploadAs(g, e.sharedToken(c.number), &engine.PutOptions{Sequence: c.begun, WriteID: id, AcceptRepeatableETag: true})
+				u := e.programUploadAs(g, e.token(c.number), &engine.PutOptions{Sequence: c.begun, WriteID: id})
 				if c.interrupted {
 					u.interrupt()
 				}
-				_, err := g.Put(e.Context(), e.sharedToken(1), "out/k", engine.Bytes([]byte("y")), &engine.PutOptions{WriteID: id})
-				e.is(err, nil)
+				earlier := engine.Record{Issuer: jobIssuerID, Scope: "job", Number: 1, Sequence: 1, WriteID: id, State: engine.Live}
+				e.store.Overwrite("out/k", "y", map[string]string{engine.RecordKey: earlier.String()})
 				o := &engine.PutOptions{Sequence: c.completed, CreateOnly: c.createOnly}
 				if c.createOnly {
 					u.completes(o, engine.ErrExists)
@@ -122,8 +122,8 @@ func TestInterruptedPartsAfterAWriteWithTheirID(t *testing.T) {
 	} {
 		onEachStagingStore(t, func(e *exclusiveFixture) {
 			g, id := e.guard(nil), engine.WriteID{1}
-			u := e.programUploadAs(g, e.sharedToken(1), &engine.PutOptions{Sequence: c.begun, WriteID: id, AcceptRepeatableETag: true})
-			_, err := g.Put(e.Context(), e.sharedToken(1), "out/k", engine.Bytes([]byte("earlier")), &engine.PutOptions{WriteID: id})
+			u := e.programUploadAs(g, e.token(1), &engine.PutOptions{Sequence: c.begun, WriteID: id})
+			_, err := g.Put(e.Context(), e.token(1), "out/k", engine.Bytes([]byte("earlier")), &engine.PutOptions{WriteID: id})
 			e.is(err, nil)
 			u.interrupt()
 			if c.aborted {
@@ -175,7 +175,7 @@ func TestPartsCompletedWhileTheCompletionIsInFlight(t *testing.T) {
 
 func TestPartsWithTheWriteIDOfAnotherCounter(t *testing.T) {
 	onEachStagingStore(t, func(e *exclusiveFixture) {
-		u := e.programUploadAs(e.guard(nil), e.sharedToken(1), nil)
+		u := e.programUploadAs(e.guard(nil), e.token(1), nil)
 		u.interrupt()
 		foreign, err := engine.ParseRecord(u.Record)
 		e.is(err, nil)
@@ -189,9 +189,9 @@ func TestPartsWithTheWriteIDOfAnotherCounter(t *testing.T) {
 func TestInterruptedPartsAfterAnotherWriteOfTheirSize(t *testing.T) {
 	onEachStagingStore(t, func(e *exclusiveFixture) {
 		g := e.guard(nil)
-		u := e.programUploadAs(g, e.sharedToken(1), &engine.PutOptions{AcceptRepeatableETag: true})
+		u := e.programUploadAs(g, e.token(1), nil)
 		u.interrupt()
-		_, err := g.Put(e.Context(), e.sharedToken(1), "out/k", engine.Bytes([]byte("y")), nil)
+		_, err := g.Put(e.Context(), e.token(1), "out/k", engine.Bytes([]byte("y")), nil)
 		e.is(err, nil)
 		u.completes(&engine.PutOptions{Sequence: 2}, nil)
 		e.holds("out/k", "x")

@@ -66,18 +66,10 @@ func TestPartsRepeatedWhileTheObjectIsUnreadable(t *testing.T) {
 	})
 }
 
-// An id allows no more than the options that it is checked with.
 func TestPartsBegunWith(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
-		g := e.guard(nil)
-		options := []*engine.PutOptions{nil, {Adopt: true}, {AcceptRepeatableETag: true}, {Adopt: true, AcceptRepeatableETag: true}}
-		for i, want := range [][]bool{{true, true, true, true}, {false, true, false, true}, {false, false, true, true}, {false, false, false, true}} {
-			u := e.programUploadAs(g, e.sharedToken(1), options[i])
-			for j, o := range options {
-				got := []bool{u.BegunWith(e.sharedToken(1), o), u.BegunWith(e.sharedToken(2), o), u.BegunWith(e.token(1), o)}
-				e.deeplyEqual(got, []bool{want[j], false, false})
-			}
-		}
+		u := e.programUpload(e.guard(nil), nil)
+		e.deeplyEqual([]bool{u.BegunWith(e.token(1)), u.BegunWith(e.token(2)), u.BegunWith(e.scopeToken(jobIssuerID, "job", 1, ""))}, []bool{true, false, false})
 	})
 }
 
@@ -103,8 +95,7 @@ func (settingsOutage) Settings(context.Context) (engine.Settings, error) {
 }
 
 func provenAs(s engine.Store, p engine.Profile) *engine.Guard {
-	p.Pass, p.LimitedWrites = true, true
-	return engine.New(s, &engine.Options{Profile: func(context.Context) (engine.Profile, error) { return p, nil }})
+	return engine.New(s, &engine.Options{Profile: passingWith(p)})
 }
 
 func TestPartsThatDoNotBegin(t *testing.T) {
@@ -122,38 +113,14 @@ func TestPartsThatDoNotBegin(t *testing.T) {
 		}{
 			{g, e.token(1), "out/k", applied, engine.ErrInvalid},
 			{g, e.token(1), "out/k", engine.PutOptions{Sequence: 2, CreateOnly: true, ExpectAbsent: true, PartSize: 1, Concurrency: -1}, engine.ErrExists},
-			{provenAs(e.store, engine.Profile{Limits: []string{"multipart-if-match"}}), e.sharedToken(1), "new", engine.PutOptions{}, engine.ErrStoreUnsafe},
+			{provenAs(e.store, engine.Profile{Limits: []string{"multipart-if-match"}}), e.token(1), "out/new", engine.PutOptions{}, engine.ErrStoreUnsafe},
 			{engine.New(settingsOutage{e.store}, nil), e.token(1), "out/new", engine.PutOptions{}, engine.ErrNoBucket},
-			{completes, e.sharedToken(1), "new", engine.PutOptions{}, engine.ErrNoBucket},
-			{completes, e.token(1), "out/new", engine.PutOptions{}, nil}, // an exclusive scope does not depend on the encryption
+			{completes, e.token(1), "out/new", engine.PutOptions{}, nil},
 		} {
 			_, err := c.g.NewParts(e.Context(), c.tok, c.key, &c.o)
 			e.is(err, c.want)
 		}
 	})
-}
-
-// In a shared scope with time limits, parts go straight to their key only if their ETag will be unique.
-func TestPartsStagedByEncryption(t *testing.T) {
-	for _, c := range []struct {
-		bucket engine.Settings
-		o      engine.PutOptions
-		staged bool
-	}{
-		{engine.Settings{}, engine.PutOptions{}, true},
-		{engine.Settings{UniqueETags: true}, engine.PutOptions{}, false},
-		{engine.Settings{DefaultSSE: "aws:kms"}, engine.PutOptions{}, false},
-		{engine.Settings{DefaultSSE: "aws:kms"}, engine.PutOptions{SSE: "AES256"}, true},
-		{engine.Settings{DefaultSSE: "aws:kms"}, engine.PutOptions{Stage: true}, true},
-	} {
-		withExclusiveFixture(t, func(e *exclusiveFixture) {
-			e.store.Bucket = c.bucket
-			g := provenAs(e.store, engine.Profile{TimeLimited: true, CompletesAfterChange: true})
-			if u := e.programUploadAs(g, e.sharedToken(1), &c.o); u.Staged() != c.staged {
-				e.Errorf("%+v", c)
-			}
-		})
-	}
 }
 
 // The object gets what the upload began with. The staged object gets neither the class nor the ACL.
@@ -212,74 +179,6 @@ func TestPartsConditionsAtTheEnd(t *testing.T) {
 	}
 }
 
-// In a shared scope, only the options of the beginning relax the rules or make them strict.
-func TestPartsRulesOfASharedScope(t *testing.T) {
-	for _, c := range []struct {
-		o               engine.PutOptions
-		fenced, limited bool
-		want            error
-	}{
-		{engine.PutOptions{AcceptRepeatableETag: true}, false, false, engine.ErrUnfenced},
-		{engine.PutOptions{AcceptRepeatableETag: true, Adopt: true}, false, false, nil},
-		{engine.PutOptions{}, true, false, engine.ErrRepeatableETag},
-		{engine.PutOptions{}, true, true, nil},
-		{engine.PutOptions{StrictETag: true}, true, true, engine.ErrRepeatableETag},
-	} {
-		directAndStaged(t, func(e *exclusiveFixture, _ bool) {
-			u := e.programUploadAs(e.guard(nil), e.sharedToken(2), &c.o)
-			g := provenAs(e.store, engine.Profile{TimeLimited: c.limited})
-			if c.fenced {
-				e.putsBetween(g, e.sharedToken(1), "between", 1)
-			} else {
-				e.overwrite("out/k", "between", nil)
-			}
-			u.through(g).completes(nil, c.want)
-		})
-	}
-}
-
-// through returns the write as another process has it.
-func (u programUpload) through(g *engine.Guard) programUpload {
-	var err error
-	u.Parts, err = g.OpenParts("out/k", u.ID())
-	u.e.is(err, nil)
-	return u
-}
-
-// Nothing is assumed about the ETag of parts: not from the bucket's default, which may be newer than
-// the upload, and not from parts whose ETags are no MD5s.
-func TestPartsWithAnUnknownETag(t *testing.T) {
-	withExclusiveFixture(t, func(e *exclusiveFixture) {
-		e.store.Bucket.CompletesAfterChange = true
-		first, second := e.programUploadAs(e.guard(nil), e.sharedToken(1), nil), e.programUploadAs(e.guard(nil), e.sharedToken(3), nil)
-		g := e.guard(nil)
-		e.store.Bucket.DefaultSSE = "aws:kms"
-		e.programUploadAs(g, e.sharedToken(1), nil)
-		e.store.Bucket.DefaultSSE = ""
-		e.deeplyEqual(first.through(g).completes(nil, nil).ETagKind, engine.ETagKind(""))
-
-		e.store.Remove("out/k")
-		g = provenAs(e.store, engine.Profile{TimeLimited: true})
-		e.putsBetween(g, e.sharedToken(2), "between", 1)
-		second.sent[0].ETag = "opaque"
-		second.through(g).completes(nil, engine.ErrRepeatableETag)
-	})
-}
-
-// A staged write that has to wait keeps its parts.
-func TestPartsCompleteAfterAWait(t *testing.T) {
-	withExclusiveFixture(t, func(e *exclusiveFixture) {
-		g := provenAs(e.store, engine.Profile{TimeLimited: true})
-		for n, text := range []string{"x", "y", "x", "y"} {
-			e.putsBetween(g, e.sharedToken(int64(n+1)), text, 1)
-		}
-		u := e.programUploadAs(g, e.sharedToken(5), nil)
-		u.completes(nil, engine.ErrRepeatableETag)
-		u.completes(&engine.PutOptions{Wait: func(engine.Waiting) {}}, nil)
-		e.holds("out/k", "x")
-	})
-}
-
 // A later write of the same token does not end an upload. A staged one then needs a new sequence.
 func TestPartsAfterALaterWrite(t *testing.T) {
 	directAndStaged(t, func(e *exclusiveFixture, staged bool) {
@@ -300,9 +199,13 @@ func TestPartsAfterALaterWrite(t *testing.T) {
 // A repeated completion is refused if the object's ETag shows that it has other parts.
 func TestPartsRepeatedWithOtherParts(t *testing.T) {
 	md5 := strings.Repeat("0", 32)
-	plain, unique, kms := engine.Settings{}, engine.Settings{UniqueETags: true}, engine.Settings{DefaultSSE: "aws:kms"}
+	type bucket struct {
+		unique bool
+		sse    string
+	}
+	plain, unique, kms := bucket{}, bucket{unique: true}, bucket{sse: "aws:kms"}
 	for _, c := range []struct {
-		bucket  engine.Settings
+		bucket  bucket
 		etags   []string
 		damaged bool // the fence record, before the encryption is read
 		want    error
@@ -316,7 +219,7 @@ func TestPartsRepeatedWithOtherParts(t *testing.T) {
 		{kms, []string{md5}, true, engine.ErrNoUpload},
 	} {
 		withExclusiveFixture(t, func(e *exclusiveFixture) {
-			e.store.Bucket, e.store.Bucket.CompletesAfterChange = c.bucket, true
+			e.store.UniqueETags, e.store.Bucket.DefaultSSE, e.store.Bucket.CompletesAfterChange = c.bucket.unique, c.bucket.sse, true
 			u := e.programUpload(e.guard(nil), nil)
 			e.answersOnce("head", "out/k", nil, engine.ErrDenied) // the first completion compares nothing
 			u.completes(nil, nil)
@@ -572,7 +475,7 @@ func TestPartsWithADamagedToken(t *testing.T) {
 		e.is(err, nil)
 		shared, err := engine.NewToken(jobIssuerID, "job", 7)
 		e.is(err, nil)
-		e.deeplyEqual(p.BegunWith(shared, nil) || p.BegunWith(engine.Token{}, nil), false)
+		e.deeplyEqual(p.BegunWith(shared) || p.BegunWith(engine.Token{}), false)
 		_, want := shared.Exclusive("nowhere")
 		_, err = p.SendPart(e.Context(), 1, strings.NewReader("x"), 1)
 		e.deeplyEqual(err, want)
@@ -582,7 +485,7 @@ func TestPartsWithADamagedToken(t *testing.T) {
 		noIssuer := engine.Record{Scope: "job", Number: 7, Sequence: 1, State: engine.Live}
 		p, err = e.guard(nil).OpenParts("out/k", uploadID(`,"r":"`+noIssuer.String()+`"`))
 		e.is(err, nil)
-		e.deeplyEqual(p.BegunWith(engine.Token{}, nil), false)
+		e.deeplyEqual(p.BegunWith(engine.Token{}), false)
 	})
 }
 
@@ -641,15 +544,16 @@ func TestParts(t *testing.T) {
 	for _, direct := range []bool{false, true} {
 		c := newContested(t, 0, "k")
 		c.ConflictsAfterChange, c.Bucket.CompletesAfterChange = !direct, direct
+		owner := newOwner(c.Store)
 		begin := func() (*engine.Parts, []engine.Part) {
-			p, err := c.g.NewParts(t.Context(), c.newer, "k", &engine.PutOptions{Headers: engine.Headers{Metadata: map[string]string{"a": "1"}}, Tags: map[string]string{"t": "2"}})
+			p, err := owner.NewParts(t.Context(), ownerToken(t, 2), "k", &engine.PutOptions{Headers: engine.Headers{Metadata: map[string]string{"a": "1"}}, Tags: map[string]string{"t": "2"}})
 			if err != nil {
 				t.Fatal(err)
 			}
 			if p.Staged() == direct {
 				t.Errorf("staged: %v", p.Staged())
 			}
-			if p, err = c.g.OpenParts("k", p.ID()); err != nil {
+			if p, err = owner.OpenParts("k", p.ID()); err != nil {
 				t.Fatal(err)
 			}
 			var parts []engine.Part
@@ -685,8 +589,7 @@ func TestParts(t *testing.T) {
 			t.Errorf("left behind: %q", left)
 		}
 		// A body that can't be read creates no part.
-		late := contender(t, 3)
-		p, err := c.g.NewParts(t.Context(), late, "k", nil)
+		p, err := owner.NewParts(t.Context(), ownerToken(t, 3), "k", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -708,34 +611,12 @@ func TestParts(t *testing.T) {
 		for i := range id {
 			changed := []byte(id)
 			changed[i]++
-			if _, err := c.g.OpenParts("k", string(changed)); !errors.Is(err, engine.ErrNoUpload) {
+			if _, err := owner.OpenParts("k", string(changed)); !errors.Is(err, engine.ErrNoUpload) {
 				t.Errorf("an id that was changed at %d: %v", i, err)
 			}
 		}
-		if _, err := c.g.OpenParts("l", id); !errors.Is(err, engine.ErrNoUpload) {
+		if _, err := owner.OpenParts("l", id); !errors.Is(err, engine.ErrNoUpload) {
 			t.Error(err)
 		}
-	}
-}
-
-// Without time limits, the program's own parts can't replace an object where their ETag could recur.
-func TestPartsReplaceWithoutTimeLimits(t *testing.T) {
-	for name, c := range map[string]struct {
-		options engine.PutOptions
-		staged  bool
-	}{
-		"repeatable": {staged: true},
-		"accepted":   {options: engine.PutOptions{AcceptRepeatableETag: true}},
-		"encrypted":  {options: *kms},
-	} {
-		withoutScopes(t, name, func(e *exclusiveFixture) {
-			e.store.Bucket.CompletesAfterChange = true
-			g := newGuard(e.store)
-			mustPut(e.T, g, 1, "out/k", "old", nil)
-			u := e.programUploadAs(g, token(e.T, 2), &c.options)
-			u.sent = []engine.Part{u.send(1, strings.Repeat("x", 6*mib))}
-			u.completes(nil, nil)
-			e.deeplyEqual(u.Staged(), c.staged)
-		})
 	}
 }

@@ -78,7 +78,7 @@ func TestEveryWriteChecksItsPath(t *testing.T) {
 			return err
 		},
 		"delete": func(ctx context.Context, g *engine.Guard, tok engine.Token) error {
-			_, err := g.Delete(ctx, tok, key, &engine.DeleteOptions{Adopt: true})
+			_, err := g.Delete(ctx, tok, key, nil)
 			return err
 		},
 		"adopt": func(ctx context.Context, g *engine.Guard, tok engine.Token) error {
@@ -124,11 +124,9 @@ func TestEveryWriteChecksItsPath(t *testing.T) {
 // s3fence's own objects are where the root says, however that is spelled.
 func TestRootIsNoPathToRefuse(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
-		tok, err := engine.NewToken(jobIssuerID, "shared", 1)
-		e.is(err, nil)
 		o := readsPaths()
 		o.Root = "a/../meta"
-		_, err = e.guard(o).Claim(e.Context(), tok, nil)
+		_, err := e.guard(o).SaveProfile(e.Context(), profileToken(e.T, 1), o.Root, testProfile())
 		e.is(err, nil)
 	})
 }

@@ -1,7 +1,6 @@
 package engine_test
 
 import (
-	"context"
 	"log/slog"
 	"slices"
 	"strings"
@@ -15,11 +14,9 @@ import (
 func TestUntestedMultipartWarnsOnce(t *testing.T) {
 	for limit, want := range map[string]int{"multipart": 1, "metadata-2kb": 0} {
 		var log strings.Builder
-		g := engine.New(mems3.New(), &engine.Options{
-			Logger: slog.New(slog.NewTextHandler(&log, nil)),
-			Profile: func(context.Context) (engine.Profile, error) {
-				return engine.Profile{Pass: true, Limits: []string{limit}}, nil
-			},
+		g := sharing(mems3.New(), engine.Options{
+			Logger:  slog.New(slog.NewTextHandler(&log, nil)),
+			Profile: passingWith(engine.Profile{Limits: []string{limit}}),
 		})
 		for _, key := range []string{"a", "b"} {
 			mustPut(t, g, 1, key, strings.Repeat("x", 10<<20+1), &engine.PutOptions{PartSize: 5 << 20})

@@ -92,7 +92,7 @@ func TestProfileGate(t *testing.T) {
 			}
 			asked := 0
 			stored := engine.StoredProfile(s, "root", "127.0.0.1:9000", "mem")
-			g := engine.New(s, &engine.Options{Profile: func(ctx context.Context) (engine.Profile, error) {
+			g := sharing(s, engine.Options{Profile: func(ctx context.Context) (engine.Profile, error) {
 				asked++
 				return stored(ctx)
 			}})
@@ -124,11 +124,8 @@ func TestProfileGate(t *testing.T) {
 			if got := s.Body("k"); got != "(absent)" {
 				t.Errorf("the object holds %q", got)
 			}
-			_, err = g.Claim(t.Context(), token(t, 5), nil)
-			r = wantRefusal(t, err, engine.ErrStoreUnsafe)
-			if fence := engine.ScopeFenceKey("", r.Offered.Scope); r.Key != fence || s.Body(fence) != "(absent)" {
-				t.Errorf("claim: %+v; the scope fence holds %q", r, s.Body(fence))
-			}
+			_, err = owning(s, engine.Options{Profile: stored}).Claim(t.Context(), ownerToken(t, 5), nil)
+			wantRefusal(t, err, engine.ErrStoreUnsafe)
 		})
 	}
 }
@@ -136,7 +133,7 @@ func TestProfileGate(t *testing.T) {
 // Somebody proves the store while a guard is running: the next write proceeds.
 func TestProfileComesLater(t *testing.T) {
 	s := mems3.New()
-	g := engine.New(s, &engine.Options{Profile: engine.StoredProfile(s, "", "127.0.0.1:9000", "mem")})
+	g := sharing(s, engine.Options{Profile: engine.StoredProfile(s, "", "127.0.0.1:9000", "mem")})
 	_, err := g.Put(t.Context(), token(t, 1), "k", engine.Bytes(nil), nil)
 	if r := wantRefusal(t, err, engine.ErrStoreUnsafe); r.Cures[0] != (engine.Cure{Kind: engine.CureProve, URL: "s3://mem"}) {
 		t.Errorf("cures: %q", r.Cures)
@@ -151,7 +148,7 @@ func TestProfileComesLater(t *testing.T) {
 func TestProfileUnreadable(t *testing.T) {
 	s := mems3.New()
 	asked := 0
-	g := engine.New(s, &engine.Options{
+	g := sharing(s, engine.Options{
 		Backoff: func(int) time.Duration { return 0 },
 		Profile: func(context.Context) (engine.Profile, error) {
 			if asked++; asked < 3 {
@@ -161,7 +158,7 @@ func TestProfileUnreadable(t *testing.T) {
 		},
 	})
 	mustPut(t, g, 1, "k", "a", nil) // the error was transient
-	g = engine.New(s, &engine.Options{
+	g = sharing(s, engine.Options{
 		Backoff: func(int) time.Duration { return 0 },
 		Profile: func(context.Context) (engine.Profile, error) { return engine.Profile{}, errLost },
 	})
@@ -513,40 +510,6 @@ func TestProfileIsNotReplacedByAnExclusiveScope(t *testing.T) {
 	})
 }
 
-// A profile that says so lifts the ETag rule.
-func TestProfileUniqueETags(t *testing.T) {
-	for _, unique := range []bool{false, true} {
-		p := testProfile()
-		p.UniqueETags, p.TimeLimited, p.Bucket = unique, false, "" // as if the caller vouched for the store
-		g := engine.New(mems3.New(), &engine.Options{Profile: func(context.Context) (engine.Profile, error) { return p, nil }})
-		mustPut(t, g, 1, "k", "a", kms) // an MD5 would disprove the profile
-		_, err := g.Put(t.Context(), token(t, 2), "k", engine.Bytes([]byte("b")), nil)
-		if (err == nil) != unique {
-			t.Errorf("unique %v: %v", unique, err)
-		}
-		if !unique && wantRefusal(t, err, engine.ErrRepeatableETag).Cures[0] != (engine.Cure{Kind: engine.CureProve, URL: "s3://mem"}) {
-			t.Errorf("%+v", err)
-		}
-	}
-}
-
-// A store that accepts aws:kms but still returns MD5 ETags is not trusted.
-func TestProfileRepeatableKMS(t *testing.T) {
-	p := testProfile()
-	p.ETagKinds["aws:kms"], p.TimeLimited = engine.ETagRepeatable, false
-	g := engine.New(mems3.New(), &engine.Options{Profile: func(context.Context) (engine.Profile, error) { return p, nil }})
-	mustPut(t, g, 1, "k", "a", kms)
-	_, err := g.Put(t.Context(), token(t, 2), "k", engine.Bytes([]byte("b")), kms)
-	if r := wantRefusal(t, err, engine.ErrRepeatableETag); !strings.Contains(r.Detail, "according to its profile") || !strings.Contains(r.Cures[1].Text, "whose ETags are unique") {
-		t.Errorf("%+v", r)
-	}
-	delete(p.ETagKinds, "aws:kms") // no KMS
-	_, err = g.Put(t.Context(), token(t, 2), "k", engine.Bytes([]byte("b")), nil)
-	if r := wantRefusal(t, err, engine.ErrRepeatableETag); !strings.Contains(r.Cures[1].Text, "configure KMS") {
-		t.Errorf("%+v", r)
-	}
-}
-
 // A copied bucket has the profile of its source. Vouching keeps the defects that it lists, and
 // none of its merits.
 func TestVouchedProfileOfAnotherStore(t *testing.T) {
@@ -573,22 +536,17 @@ func TestVouchedProfileOfAnotherStore(t *testing.T) {
 	}
 }
 
-// Token 2 is paused after it has observed the object, and token 3 writes the same bytes again.
-func TestVouchedCopyRefusesAnOlderOwner(t *testing.T) {
+// Token 2's request is delayed. Token 3 may not write identical content meanwhile, since the ETag would stay.
+func TestVouchedCopyDoesNotTrustETags(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.overwrite(".s3fence/profile.json", profileWith(`,"unique_etags":true`), nil)
 		put := func(number int64, text string) error {
-			tok, err := engine.NewToken(jobIssuerID, "shared", number)
-			e.is(err, nil)
-			g := e.guard(&engine.Options{Profile: engine.VouchedProfile(engine.GlanceProfile(e.store, "", "here", "copy"))})
-			_, err = g.Put(e.Context(), tok, "k", engine.Bytes([]byte(text)), nil)
-			return err
+			g := sharing(e.store, engine.Options{Profile: engine.VouchedProfile(engine.GlanceProfile(e.store, "", "here", "copy"))})
+			return tryPut(e.T, g, number, "k", text, nil)
 		}
 		e.is(put(1, "same"), nil)
-		e.aheadOfFirst("put", "k", func() { _ = put(3, "same") })
-		err := put(2, "older")
-		e.holds("k", "same")
-		e.is(err, engine.ErrRepeatableETag)
+		e.aheadOfFirst("put", "k", func() { e.is(put(3, "same"), engine.ErrLeaseHeld) })
+		e.is(put(2, "older"), nil)
 	})
 }
 
@@ -615,16 +573,14 @@ func TestProfileChanges(t *testing.T) {
 		want error
 	}{
 		"it fails":         {now: engine.Profile{Failed: []string{"create-race"}}, want: engine.ErrStoreUnsafe},
-		"its ETags repeat": {now: engine.Profile{Pass: true}, want: engine.ErrRepeatableETag},
 		"it is unreadable": {err: engine.ErrDenied, want: engine.ErrDenied},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			m := mems3.New()
-			saved, unreadable := engine.Profile{Pass: true, UniqueETags: true}, error(nil)
-			m.Bucket.DefaultSSE = "aws:kms" // for unique ETags
-			warm := engine.New(m, &engine.Options{Profile: func(context.Context) (engine.Profile, error) { return saved, unreadable }})
+			saved, unreadable := testProfile(), error(nil)
+			warm := sharing(m, engine.Options{Profile: func(context.Context) (engine.Profile, error) { return saved, unreadable }})
 			mustPut(t, warm, 1, "k", "ok", nil)
-			saved, unreadable, m.Bucket.DefaultSSE = tt.now, tt.err, ""
+			saved, unreadable = tt.now, tt.err
 			time.Sleep(time.Minute + time.Second)
 			if _, err := warm.Put(t.Context(), token(t, 2), "k", engine.Bytes([]byte("ok")), nil); !errors.Is(err, tt.want) {
 				t.Errorf("%s: got %v, want %v", name, err, tt.want)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,23 +19,22 @@ import (
 func TestPutCreatesThenReplaces(t *testing.T) {
 	m := mems3.New()
 	res := mustPut(t, newGuard(m), 1, "k", "one", nil)
-	if res.Outcome != engine.Created || res.Requests != 2 || res.ETagKind != engine.ETagRepeatable || res.Bytes != 3 {
+	if res.Outcome != engine.Created || res.Requests != 2 || res.Bytes != 3 {
 		t.Errorf("create: %+v", res)
 	}
 	res = mustPut(t, newGuard(m), 2, "k", "two", kms)
-	if res.Outcome != engine.Replaced || res.Requests != 2 || res.ETagKind != engine.ETagUnique || res.Previous.Number != 1 {
+	if res.Outcome != engine.Replaced || res.Requests != 2 || res.Previous.Number != 1 {
 		t.Errorf("replace: %+v", res)
 	}
 	if m.Body("k") != "two" {
 		t.Errorf("holds %q", m.Body("k"))
 	}
 	wantConds := []engine.Condition{engine.IfAbsent(), engine.IfMatch(`"` + "f97c5d29941bfb1b2fdab0874906ab82" + `"`)}
-	if len(m.Conditions) == 2 {
-		// It is unknown whether this store refuses late requests.
-		if limit := m.Conditions[1].Limit(); limit.For != 35*time.Second {
-			t.Errorf("replaced within %v, want 35 s", limit)
+	for i, c := range m.Conditions {
+		if c.Limit().For != 35*time.Second {
+			t.Errorf("write %d within %v, want 35 s", i+1, c.Limit())
 		}
-		wantConds[1] = wantConds[1].Within(m.Conditions[1].Limit())
+		wantConds[i] = wantConds[i].Within(c.Limit())
 	}
 	if len(m.Conditions) != 2 || m.Conditions[0] != wantConds[0] || m.Conditions[1] != wantConds[1] {
 		t.Errorf("conditions %v, want %v", m.Conditions, wantConds)
@@ -88,41 +86,16 @@ func TestPutSequence(t *testing.T) {
 	mustPut(t, g, 8, "k", "next owner", kms)
 }
 
-// One request for a new key where it is expected absent, two where nothing is
-// known, one for a key that this guard wrote last.
+// A shared scope always observes the object first. An owner needs one request for a key that it rightly expects to be absent.
 func TestPutRequests(t *testing.T) {
 	m := mems3.New()
-	m.Bucket.UniqueETags = true
-	g := newGuard(m)
-	if res := mustPut(t, g, 1, "a", "x", &engine.PutOptions{ExpectAbsent: true}); res.Requests != 1 {
-		t.Errorf("expected absent: %d requests", res.Requests)
+	absent := &engine.PutOptions{ExpectAbsent: true}
+	if res := mustPut(t, newGuard(m), 1, "a", "x", absent); res.Requests != 2 {
+		t.Errorf("shared: %d requests", res.Requests)
 	}
-	if res := mustPut(t, g, 2, "a", "x", nil); res.Requests != 1 || res.Outcome != engine.Replaced {
-		t.Errorf("own key again: %+v", res)
-	}
-	mustPut(t, newGuard(m), 3, "a", "x", nil)
-	if res := mustPut(t, g, 4, "a", "x", nil); res.Requests != 3 || res.Outcome != engine.Replaced {
-		t.Errorf("own key, written by others since: %+v", res)
-	}
-	if res := mustPut(t, newGuard(m), 5, "a", "x", &engine.PutOptions{ExpectAbsent: true}); res.Requests != 3 || res.Outcome != engine.Replaced {
-		t.Errorf("wrong hint: %+v", res)
-	}
-	// The bucket forgot the number with the object; the guard did not.
-	mustPut(t, g, 6, "b", "x", nil)
-	m.Remove("b")
-	_, err := g.Put(t.Context(), token(t, 6), "b", engine.Bytes(nil), nil)
-	wantRefusal(t, err, engine.ErrFenceLost)
-	if res := mustPut(t, g, 7, "b", "x", nil); res.Outcome != engine.Created {
-		t.Errorf("own key, gone since: %+v", res)
-	}
-}
-
-func TestExpectAbsentLooksWhereVersionsAreKept(t *testing.T) {
-	for _, v := range []engine.Versioning{engine.VersioningOn, engine.VersioningUnknown} {
-		m := mems3.New()
-		m.Bucket.Versioning = v
-		if res := mustPut(t, newGuard(m), 1, "a", "x", &engine.PutOptions{ExpectAbsent: true}); res.Requests != 2 {
-			t.Errorf("versioning %d: %d requests", v, res.Requests)
+	for key, want := range map[string]int{"a": 3, "b": 1} {
+		if res, err := newOwner(m).Put(t.Context(), ownerToken(t, 2), key, engine.Bytes(nil), absent); err != nil || res.Requests != want {
+			t.Errorf("%s: %d requests, want %d: %v", key, res.Requests, want, err)
 		}
 	}
 }
@@ -135,17 +108,17 @@ func TestCreateOnly(t *testing.T) {
 	wantRefusal(t, err, engine.ErrExists)
 }
 
-// Case 1: the store applies the write, the answer is lost. One write, success.
+// Case 1: the store applies the write, and the response is lost. The resent request is rejected, and a HEAD shows the success.
 func TestLostAnswer(t *testing.T) {
 	for _, there := range []bool{false, true} {
 		m := mems3.New()
 		if there {
 			mustPut(t, newGuard(m), 1, "k", "old", nil)
-			m.Puts = 0
 		}
+		before := len(m.Written("k"))
 		m.After = once("put", 1, errLost)
 		res := mustPut(t, newGuard(m), 2, "k", "new", kms)
-		if res.Outcome != engine.AlreadyApplied || m.Puts != 1 || m.Body("k") != "new" || res.Requests != 3 {
+		if res.Outcome != engine.AlreadyApplied || len(m.Written("k")) != before+1 || m.Body("k") != "new" || res.Requests != 4 {
 			t.Errorf("there=%v: %+v after %d puts", there, res, m.Puts)
 		}
 	}
@@ -250,19 +223,19 @@ func TestBytesCannotBeCompared(t *testing.T) {
 	}
 }
 
-// Case 3: metadata stripped on the way and the answer lost: not stale, unknown.
+// Case 3: the metadata is damaged in transit and the response is lost. The outcome is unknown, and the write is not stale.
 func TestStrippedMetadataAndLostAnswer(t *testing.T) {
 	m := mems3.New()
 	m.After = func(op, key string) error {
 		if op == "put" {
-			m.Overwrite(key, m.Body(key), nil)
+			m.SetMetadata(key, engine.RecordKey, "r1:")
 			return errLost
 		}
 		return nil
 	}
 	_, err := newGuard(m).Put(t.Context(), token(t, 2), "k", engine.Bytes([]byte("mine")), kms)
 	r := wantRefusal(t, err, engine.ErrOutcomeUnknown)
-	if !errors.Is(err, errLost) || !errors.Is(err, engine.ErrUnfenced) || len(r.Cures) == 0 {
+	if !errors.Is(err, errLost) || !errors.Is(err, engine.ErrCorruptRecord) || len(r.Cures) == 0 {
 		t.Errorf("%+v", r)
 	}
 }
@@ -286,7 +259,7 @@ func TestLostAnswersForEver(t *testing.T) {
 	m.Before = always("put", errLost)
 	res, err := newGuard(m).Put(t.Context(), token(t, 2), "k", engine.Bytes(nil), nil)
 	wantRefusal(t, err, engine.ErrOutcomeUnknown)
-	if m.Puts != 10 || res.Requests != 20 {
+	if m.Puts != 10 || res.Requests != 14 { // an attempt is sent three times for each HEAD
 		t.Errorf("%d puts, %d requests", m.Puts, res.Requests)
 	}
 }
@@ -403,8 +376,7 @@ func TestForeignObjects(t *testing.T) {
 		metadata map[string]string
 		reason   engine.Reason
 	}{
-		{nil, engine.ErrUnfenced},
-		{map[string]string{engine.RecordKey: ""}, engine.ErrUnfenced},
+
 		{map[string]string{engine.RecordKey: "0"}, engine.ErrCorruptRecord},
 		{map[string]string{engine.RecordKey: other.String()[:len(other.String())-1]}, engine.ErrCorruptRecord},
 		{map[string]string{engine.RecordKey: other.String()}, engine.ErrIssuerMismatch},
@@ -412,48 +384,12 @@ func TestForeignObjects(t *testing.T) {
 	} {
 		m := mems3.New()
 		m.Overwrite("k", "theirs", tt.metadata)
-		_, err := newGuard(m).Put(t.Context(), token(t, 5), "k", engine.Bytes(nil), kms)
+		_, err := newOwner(m).Put(t.Context(), ownerToken(t, 5), "k", engine.Bytes(nil), kms)
 		wantRefusal(t, err, tt.reason)
 		if m.Body("k") != "theirs" || m.Puts != 0 {
 			t.Errorf("%s: holds %q", tt.reason, m.Body("k"))
 		}
 	}
-}
-
-// Case 17: a plain delete in a versioned bucket takes the mark away; it is
-// found again under the delete marker.
-func TestFenceLostUnderDeleteMarker(t *testing.T) {
-	m := mems3.New()
-	m.Bucket.Versioning = engine.VersioningOn
-	mustPut(t, newGuard(m), 5, "k", "five", nil)
-	for range 2 {
-		m.Remove("k")
-		for _, n := range []int64{4, 6} {
-			_, err := newGuard(m).Put(t.Context(), token(t, n), "k", engine.Bytes(nil), &engine.PutOptions{ExpectAbsent: true})
-			if r := wantRefusal(t, err, engine.ErrFenceLost); r.Held.Number != 5 {
-				t.Errorf("%+v", r)
-			}
-		}
-	}
-	m.Before = always("list", engine.ErrDenied)
-	_, err := newGuard(m).Put(t.Context(), token(t, 6), "k", engine.Bytes(nil), nil)
-	wantRefusal(t, err, engine.ErrFenceLost)
-	m.Before = nil
-	_, err = newGuard(listsNothing{m}).Put(t.Context(), token(t, 6), "k", engine.Bytes(nil), nil)
-	wantRefusal(t, err, engine.ErrFenceLost)
-
-	// A marker over an object that never was fenced hides no number.
-	m.Overwrite("plain", "x", nil)
-	m.Remove("plain")
-	mustPut(t, newGuard(m), 6, "plain", "y", nil)
-}
-
-// listsNothing is a store that reports a delete marker but lists no versions, as MinIO does
-// for a key with a leading slash.
-type listsNothing struct{ *mems3.Store }
-
-func (listsNothing) List(context.Context, engine.ListOptions) iter.Seq2[engine.Listed, error] {
-	return func(func(engine.Listed, error) bool) {}
 }
 
 // sameBytes plays case 13: writer 6 is paused after it observed the object, writer 7 writes
@@ -474,80 +410,28 @@ func sameBytes(t *testing.T, m *mems3.Store, body string, opts *engine.PutOption
 	switch {
 	case serr != nil:
 		return serr
+	case seven != nil && (!errors.Is(seven, engine.ErrLeaseHeld) || err != nil || info.Record.Number != 6):
+		return fmt.Errorf("writer 7 got %v, and writer 6 %v", seven, err)
 	case paused && seven == nil && info.Record.Number != 7:
 		return fmt.Errorf("7 was written, and the object says %d", info.Record.Number)
 	case paused && seven == nil && !errors.Is(err, engine.ErrStale):
 		return fmt.Errorf("writer 6 got %v", err)
-	case !paused && !errors.Is(err, engine.ErrRepeatableETag):
+	case !paused:
 		return fmt.Errorf("writer 6 got %v without writing", err)
 	}
 	return nil
 }
 
 func TestSameBytes(t *testing.T) {
-	for _, body := range []string{"", "A", strings.Repeat("A", 1<<20)} {
-		for name, opts := range map[string]*engine.PutOptions{"plain": nil, "AES256": {SSE: "AES256"}, "kms": kms, "dsse": {SSE: "aws:kms:dsse"}} {
-			if err := sameBytes(t, mems3.New(), body, opts); err != nil {
-				t.Errorf("%d bytes, %s: %v", len(body), name, err)
+	synctest.Test(t, func(t *testing.T) {
+		for _, body := range []string{"", "A", strings.Repeat("A", 1<<20)} {
+			for name, opts := range map[string]*engine.PutOptions{"plain": nil, "AES256": {SSE: "AES256"}, "kms": kms, "dsse": {SSE: "aws:kms:dsse"}} {
+				if err := sameBytes(t, mems3.New(), body, opts); err != nil {
+					t.Errorf("%d bytes, %s: %v", len(body), name, err)
+				}
 			}
 		}
-	}
-	// The test can fail: with the rule off, the stale write lands.
-	if sameBytes(t, mems3.New(), "A", &engine.PutOptions{AcceptRepeatableETag: true}) == nil {
-		t.Error("with the ETag rule off, the stale write was not noticed")
-	}
-}
-
-func TestETagRule(t *testing.T) {
-	for _, tt := range []struct {
-		name     string
-		settings engine.Settings
-		sse      string
-		ok       bool
-	}{
-		{"plain", engine.Settings{}, "", false},
-		{"AES256", engine.Settings{}, "AES256", false},
-		{"kms", engine.Settings{}, "aws:kms", true},
-		{"default kms", engine.Settings{DefaultSSE: "aws:kms"}, "", true},
-		{"default kms, AES256 asked for", engine.Settings{DefaultSSE: "aws:kms"}, "AES256", false},
-		{"default AES256", engine.Settings{DefaultSSE: "AES256"}, "", false},
-		{"unique", engine.Settings{UniqueETags: true}, "", true},
-	} {
-		m := mems3.New()
-		m.Bucket = tt.settings
-		mustPut(t, newGuard(m), 1, "k", "x", nil)
-		res, err := newGuard(m).Put(t.Context(), token(t, 2), "k", engine.Bytes([]byte("y")), &engine.PutOptions{SSE: tt.sse})
-		if tt.ok {
-			if err != nil || res.ETagKind != engine.ETagUnique {
-				t.Errorf("%s: %+v, %v", tt.name, res, err)
-			}
-			continue
-		}
-		if r := wantRefusal(t, err, engine.ErrRepeatableETag); len(r.Cures) == 0 || m.Puts != 1 {
-			t.Errorf("%s: %+v after %d puts", tt.name, r, m.Puts)
-		}
-	}
-}
-
-// A store that ignores the encryption header is detected from its answer.
-func TestIgnoredEncryptionIsReported(t *testing.T) {
-	m := mems3.New()
-	liar := ignoresSSE{m}
-	mustPut(t, newGuard(liar), 1, "k", "x", kms)
-	res := mustPut(t, newGuard(liar), 2, "k", "y", kms)
-	if res.ETagKind != engine.ETagRepeatable {
-		t.Errorf("%+v", res)
-	}
-}
-
-type ignoresSSE struct{ *mems3.Store }
-
-func (s ignoresSSE) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
-	asked := req.SSE
-	req.SSE = ""
-	res, err := s.Store.Put(ctx, key, req)
-	res.SSE = asked
-	return res, err
+	})
 }
 
 func TestCanceledBeforeSending(t *testing.T) {
@@ -592,7 +476,7 @@ func TestDeadlineEndsTheWaiting(t *testing.T) {
 		m.Before = always("head", errLost)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		g := engine.New(m, &engine.Options{Backoff: func(int) time.Duration { return time.Hour }})
+		g := sharing(m, engine.Options{Backoff: func(int) time.Duration { return time.Hour }})
 		start := time.Now()
 		_, err := g.Put(ctx, token(t, 1), "k", engine.Bytes(nil), nil)
 		if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, errLost) || time.Since(start) != time.Second {
@@ -733,14 +617,13 @@ func TestBodyNotReadToTheEnd(t *testing.T) {
 	}
 }
 
-// A remembered object must not be confused with a later one that has the same ETag.
+// An object that a Guard has written must not be confused with a later one that has the same ETag.
 func TestRepeatableETagsAreNotRemembered(t *testing.T) {
 	m := mems3.New()
 	g := newGuard(m)
-	accept := &engine.PutOptions{AcceptRepeatableETag: true}
 	mustPut(t, g, 1, "k", "A", nil)
-	mustPut(t, newGuard(m), 7, "k", "A", accept)
-	for _, opts := range []*engine.PutOptions{kms, accept} {
+	mustPut(t, newGuard(m), 7, "k", "A", nil)
+	for _, opts := range []*engine.PutOptions{kms, nil} {
 		_, err := g.Put(t.Context(), token(t, 2), "k", engine.Bytes([]byte("B")), opts)
 		wantRefusal(t, err, engine.ErrStale)
 	}
@@ -763,41 +646,33 @@ func (s noChecksum) Head(ctx context.Context, key string, opts engine.HeadOption
 	return s.Store.Head(ctx, key, opts)
 }
 
-// slowSettings returns the bucket's settings only when released.
-type slowSettings struct {
-	*mems3.Store
-	asked, answer chan struct{}
-}
-
-func (s slowSettings) Settings(ctx context.Context) (engine.Settings, error) {
-	close(s.asked)
-	select {
-	case <-s.answer:
-	case <-ctx.Done():
-		return engine.Settings{}, ctx.Err()
-	}
-	return s.Store.Settings(ctx)
-}
-
-// A write that needs no settings does not wait for one that is asking for them.
-func TestNoWaitForAnothersSettings(t *testing.T) {
-	m := slowSettings{mems3.New(), make(chan struct{}), make(chan struct{})}
-	g := newGuard(m)
-	mustPut(t, g, 1, "slow", "x", nil)
-	end := make(chan error, 1)
-	go func() {
-		_, err := g.Put(t.Context(), token(t, 2), "slow", engine.Bytes(nil), nil)
-		end <- err
-	}()
-	<-m.asked
-	mustPut(t, g, 3, "quick", "x", nil)
-	close(m.answer)
-	wantRefusal(t, <-end, engine.ErrRepeatableETag)
-}
-
 func TestPutRefusesAnArchiveToUnpack(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		_, err := e.putAs(e.guard(nil), 1, "out/a.tar", engine.PutOptions{Headers: engine.Headers{Metadata: map[string]string{"snowball-auto-extract": "true"}}})
 		e.is(err, engine.ErrInvalid)
 	})
+}
+
+// ExpectAbsent is only a hint. A condition of the caller's is judged by the real object.
+func TestWrongExpectationOfAbsence(t *testing.T) {
+	for name, condition := range map[string]func(etag string) engine.PutOptions{
+		"IfETag": func(etag string) engine.PutOptions { return engine.PutOptions{IfETag: etag} },
+		"a hook": func(string) engine.PutOptions {
+			needsAnObject := func(metadata map[string]string) bool { return metadata[engine.RecordKey] != "" }
+			return engine.PutOptions{Hook: &engine.WriteHook{Name: "entry", Value: "value", Allows: needsAnObject}}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := mems3.New()
+			first := mustPut(t, newGuard(s), 5, "k", "old", nil)
+			opts := condition(first.ETag)
+			opts.ExpectAbsent = true
+			opts.SSE = "aws:kms"
+			for _, opts.DryRun = range []bool{true, false} {
+				if res := mustPut(t, newGuard(s), 6, "k", "new", &opts); res.Outcome != engine.Replaced {
+					t.Errorf("dry run %t: %s", opts.DryRun, res.Outcome)
+				}
+			}
+		})
+	}
 }

@@ -32,9 +32,10 @@ func TestRangeResumes(t *testing.T) {
 }
 
 func TestRangeBeyondTheEnd(t *testing.T) {
-	g := newGuard(mems3.New())
+	m := mems3.New()
+	g := newGuard(m)
 	mustPut(t, g, 1, "live", "x", nil)
-	mustDelete(t, g, 2, "deleted", &engine.DeleteOptions{Absent: true})
+	plantTombstone(m, token(t, 2), "deleted")
 	for _, c := range []struct {
 		key   string
 		floor engine.Floor
@@ -57,7 +58,7 @@ func TestFloorDoesNotCallAGuardedDeleteABypass(t *testing.T) {
 		e.is(e.delete(s, "out/k"), nil)
 		_, _, err := e.guard(nil).Get(e.Context(), "out/k", &engine.GetOptions{Floor: e.token(1).Floor()})
 		e.is(err, engine.ErrNotFound)
-		if r := wantRefusal(e.T, err, engine.ErrFenceLost); !strings.Contains(r.Detail, "exclusive scope") {
+		if r := wantRefusal(e.T, err, engine.ErrFenceLost); !strings.Contains(r.Detail, "it was deleted or is yet to be written") {
 			e.Error(r)
 		}
 	})

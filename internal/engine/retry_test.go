@@ -9,6 +9,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -78,7 +80,7 @@ func TestRetries(t *testing.T) {
 				},
 				"settings": func(ctx context.Context, g *Guard, c *call) error {
 					s, err := g.bucketSettings(ctx, c)
-					if err == nil && (!s.UniqueETags || s.DefaultSSE != "aws:kms") || c.requests != 2*g.store.(*answeringStore).asked {
+					if err == nil && s.DefaultSSE != "aws:kms" || c.requests != 2*g.store.(*answeringStore).asked {
 						t.Errorf("%+v after %d requests", s, c.requests)
 					}
 					return err
@@ -163,36 +165,12 @@ func TestProven(t *testing.T) {
 		if err := g.requireProven(t.Context(), &call{g: g}); err != nil {
 			text = err.Error()
 		}
-		if text != a.want || asked != min(i+1, 3) || g.etagFacts().allUnique != (i >= 2) {
-			t.Errorf("call %d: %q after %d questions, %+v", i+1, text, asked, g.etagFacts())
+		if text != a.want || asked != min(i+1, 3) || g.hasRandomETags() != (i >= 2) {
+			t.Errorf("call %d: %q after %d questions, %+v", i+1, text, asked, g.profile.known.Load())
 		}
 	}
 	if err := New(&answeringStore{}, nil).requireProven(t.Context(), nil); err != nil {
 		t.Errorf("without a source: %v", err)
-	}
-}
-
-// TestKnownETags: ETag facts from the settings and the profile are combined.
-func TestKnownETags(t *testing.T) {
-	repeats := map[string]ETagKind{"aws:kms": ETagRepeatable}
-	for _, tt := range []struct {
-		settings *Settings
-		profile  *Profile
-		want     etagFacts
-	}{
-		{nil, nil, etagFacts{}},
-		{&Settings{DefaultSSE: "AES256"}, nil, etagFacts{sse: "AES256"}},
-		{&Settings{UniqueETags: true}, &Profile{}, etagFacts{allUnique: true}},
-		{&Settings{}, &Profile{UniqueETags: true}, etagFacts{allUnique: true}},
-		{&Settings{}, &Profile{ETagKinds: repeats}, etagFacts{kmsRepeats: true}},
-		{nil, &Profile{ETagKinds: map[string]ETagKind{"aws:kms": ETagUnique}}, etagFacts{}},
-	} {
-		g := New(&answeringStore{}, nil)
-		g.settings.known.Store(tt.settings)
-		g.profile.known.Store(tt.profile)
-		if got := g.etagFacts(); got != tt.want {
-			t.Errorf("%+v, %+v: got %+v, want %+v", tt.settings, tt.profile, got, tt.want)
-		}
 	}
 }
 
@@ -276,5 +254,37 @@ func TestWhichOutagesAreOutlasted(t *testing.T) {
 		if err := g.Retry(t.Context(), func(context.Context) error { return s.next() }); !errors.Is(err, want) {
 			t.Errorf("%s: got %v, want %v", name, err, want)
 		}
+	}
+}
+
+// Writes that need a fact at the same moment share one request, and a known fact takes no lock.
+func TestFactIsAskedForOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFact[int64]()
+		var asked atomic.Int64
+		get := func() {
+			v, err := f.get(t.Context(), nil, func(context.Context) (int64, error) { time.Sleep(time.Second); return asked.Add(1), nil })
+			if err != nil || *v != 1 {
+				t.Errorf("asked %d times: %v", asked.Load(), err)
+			}
+		}
+		var wg sync.WaitGroup
+		wg.Go(get)
+		wg.Go(get)
+		wg.Wait()
+		f.asking.lock(t.Context())
+		get()
+	})
+}
+
+// A write that is interrupted stops waiting for another's request, and makes none of its own.
+func TestWaitForAFactIsInterrupted(t *testing.T) {
+	f := newFact[int]()
+	f.asking.lock(t.Context())
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	v, err := f.get(ctx, (&call{g: New(stub{}, nil)}).pause, func(context.Context) (int, error) { return 1, nil })
+	if v != nil || !errors.Is(err, context.Canceled) {
+		t.Errorf("%v, %v", v, err)
 	}
 }

@@ -26,8 +26,7 @@ func TestOverlappingScopes(t *testing.T) {
 		e.plantScope("s3fence/named", 0, "a/b/d/")
 		e.plantScope("team/x/near", 0, "y/", "a/")
 		e.plantScope("team/x/far", 0, "y/")
-		_, err := e.guard(nil).Claim(e.Context(), e.sharedToken(1), nil)
-		e.is(err, nil)
+		plantUnconverted(e.store, e.oldToken(1))
 		requests := e.sortedRequests(allFences, func() {
 			e.deeplyEqual(e.scopesOverlapping(e.guard(nil), "s3://mem/a/b/"),
 				[]string{scopeOfFolder("a/b/"), scopeOfFolder("a/"), "team/x/near", "s3fence/named", scopeOfFolder("a/b/c/"), scopeOfFolder("a/b/e/")})

@@ -56,13 +56,10 @@ func TestUploadInParts(t *testing.T) {
 				if obj := stand(t, m, "k"); obj.ContentType != "text/x" || err != nil || tags["a"] != "b" {
 					t.Errorf("%+v, tags %v, %v", obj, tags, err)
 				}
-				// The same bytes over it: their ETag must not come back.
+				// Identical content gets a new ETag if it is sent in parts.
 				res, err = f.put(newGuard(m), token(t, 6), "k", b, o)
-				if size < 6*mib {
-					wantRefusal(t, err, engine.ErrRepeatableETag)
-					return
-				}
-				if err != nil || res.Outcome != engine.Replaced || res.ETag == first || res.ETagKind != engine.ETagSalted || m.Body("k") != string(b) {
+
+				if err != nil || res.Outcome != engine.Replaced || (res.ETag == first) != (size < 6*mib) || m.Body("k") != string(b) {
 					t.Fatalf("again: %+v, %v", res, err)
 				}
 				_, err = f.put(newGuard(m), token(t, 5), "k", b, o)
@@ -181,7 +178,7 @@ func TestUploadAbortedBehindOurBack(t *testing.T) {
 		there  func(m *mems3.Store)
 		reason engine.Reason
 	}{
-		{"theirs", func(m *mems3.Store) { m.Overwrite("k", "theirs", nil) }, engine.ErrUnfenced},
+		{"theirs", func(m *mems3.Store) { m.Overwrite("k", "theirs", map[string]string{engine.RecordKey: "damaged"}) }, engine.ErrCorruptRecord},
 		{"newer", func(m *mems3.Store) { mustPut(t, newGuard(m), 9, "k", "nine", nil) }, engine.ErrStale},
 		{"nothing", func(*mems3.Store) {}, ""},
 	} {
@@ -372,27 +369,20 @@ func (c *counting) CompleteUpload(context.Context, engine.Upload, engine.Complet
 // A store that does not honour the conditions of a completion gets none.
 func TestUploadWhereMultipartIsUnsafe(t *testing.T) {
 	m := mems3.New()
-	open := func() *engine.Guard {
-		return engine.New(m, &engine.Options{RootStore: mems3.New(), Profile: func(context.Context) (engine.Profile, error) {
-			return engine.Profile{Pass: true, Limits: []string{"multipart-if-match"}}, nil
-		}})
-	}
-	b := noise.Bytes(9, 20*mib)
-	if res := mustPut(t, open(), 5, "k", string(b), nil); res.Outcome != engine.Created || strings.Contains(res.ETag, "-") {
-		t.Errorf("in one part: %+v", res)
-	}
-	_, err := open().Put(t.Context(), token(t, 6), "k", engine.Bytes(b), nil)
-	wantRefusal(t, err, engine.ErrRepeatableETag)
-	_, err = open().PutStream(t.Context(), token(t, 6), "s", bytes.NewReader(b), nil)
-	if r := wantRefusal(t, err, engine.ErrStoreUnsafe); !strings.Contains(r.Detail, "multipart-if-match") {
-		t.Errorf("%+v", r)
-	}
+	o := engine.Options{Profile: passingWith(engine.Profile{Limits: []string{"multipart-if-match"}})}
+	g, b := sharing(m, o), noise.Bytes(9, 20*mib)
+	mustPut(t, g, 5, "k", string(b[:6*mib-1]), nil)
 	m.Overwrite("theirs", "x", nil)
-	_, err = open().Adopt(t.Context(), token(t, 6), "theirs", nil)
-	wantRefusal(t, err, engine.ErrStoreUnsafe)
-	// A body too large for one part, even if it would not be sent.
-	_, err = open().Put(t.Context(), token(t, 6), "huge", engine.ReaderAt(bytes.NewReader(nil), 6<<30), &engine.PutOptions{DryRun: true})
-	wantRefusal(t, err, engine.ErrStoreUnsafe)
+	for _, err := range []error{
+		errorOf(g.Put(t.Context(), token(t, 6), "k", engine.Bytes(b[:6*mib]), nil)),
+		errorOf(g.Put(t.Context(), token(t, 6), "k", engine.Bytes(b), &engine.PutOptions{DryRun: true})),
+		errorOf(g.PutStream(t.Context(), token(t, 6), "s", bytes.NewReader(b), nil)),
+		errorOf(owning(m, o).Adopt(t.Context(), ownerToken(t, 6), "theirs", nil)),
+	} {
+		if r := wantRefusal(t, err, engine.ErrStoreUnsafe); !strings.Contains(r.Detail, "multipart-if-match") {
+			t.Errorf("%+v", r)
+		}
+	}
 }
 
 // sizing keeps the sizes of parts and never looks at their bytes.
@@ -428,7 +418,7 @@ func TestUploadOfAllThatFits(t *testing.T) {
 		for n := range seen {
 			size += grown(n)
 		}
-		g := engine.New(s, &engine.Options{Rand: fixedRandom(0), RootStore: mems3.New()})
+		g := sharing(s, engine.Options{Rand: fixedRandom(0)})
 		res, err := g.PutStream(t.Context(), token(t, 5), "k", io.LimitReader(zeros{}, size), &engine.PutOptions{PartSize: partSize, Concurrency: 1, WriteID: engine.WriteID{1}})
 		if err != nil || res.Bytes != size {
 			t.Fatalf("%d: %+v, %v", partSize, res, err)
@@ -603,7 +593,7 @@ func TestAdoptionHasNoChecksum(t *testing.T) {
 	if _, err := m.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(noise.Bytes(5, 7*mib))}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := newGuard(m).Adopt(t.Context(), token(t, 5), "k", nil); err != nil {
+	if _, err := newOwner(m).Adopt(t.Context(), ownerToken(t, 5), "k", nil); err != nil {
 		t.Fatal(err)
 	}
 	if !slices.Equal(m.sums, []string{""}) {

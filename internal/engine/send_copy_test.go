@@ -59,7 +59,7 @@ func TestFolderMarkerThatCannotBeAdopted(t *testing.T) {
 	m.Before = always("create-upload", errors.Join(engine.ErrRejected, engine.ErrInvalidKey))
 	for key, explained := range map[string]bool{"dir/": true, "a//b": false} {
 		m.Overwrite(key, "", nil)
-		_, err := newGuard(m).Adopt(t.Context(), token(t, 1), key, nil)
+		_, err := newOwner(m).Adopt(t.Context(), ownerToken(t, 1), key, nil)
 		if !errors.Is(err, engine.ErrRejected) || strings.Contains(err.Error(), "folder marker") != explained {
 			t.Errorf("%s: %v", key, err)
 		}

@@ -73,18 +73,14 @@ func TestSlowUplinkIsOnlySlow(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			withExclusiveFixture(t, func(e *exclusiveFixture) {
 				const files = 16
-				link, tok, o := &narrow{Store: e.store, perSecond: tt.perSecond}, e.token(1), engine.Options{}
+				link, tok := &narrow{Store: e.store, perSecond: tt.perSecond}, e.token(1)
+				g, body := engine.New(link, nil), engine.Bytes(bytes.Repeat([]byte("x"), int(tt.size)))
 				if tt.shared {
-					tok, _ = engine.NewToken(jobIssuerID, "other", 1)
-					o.Profile = func(context.Context) (engine.Profile, error) {
-						return engine.Profile{Pass: true, TimeLimited: true}, nil
-					}
+					g, tok = sharing(link, engine.Options{}), token(e.T, 1)
 					for i := range files {
-						_, err := e.guard(&o).Put(e.Context(), tok, fmt.Sprint("out/", i), engine.Bytes(nil), nil)
-						e.is(err, nil)
+						mustPut(e.T, newGuard(e.store), 1, fmt.Sprint("out/", i), "", nil)
 					}
 				}
-				g, body := engine.New(link, &o), engine.Bytes(bytes.Repeat([]byte("x"), int(tt.size)))
 				var wg sync.WaitGroup
 				var asParts atomic.Bool
 				e.takes(0, time.Duration(files*tt.size)*time.Second/time.Duration(tt.perSecond)+tt.extra, func() {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/md5"
 	"encoding/base64"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -55,7 +56,7 @@ func TestMD5OfAStreamIsCorrected(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		body := strings.Repeat("x", 8<<20+1)
 		options := &engine.PutOptions{Headers: carriedOver(), PartSize: 8 << 20}
-		_, err := limitedGuard(e.store).PutStream(e.Context(), token(e.T, 1), "out/k", strings.NewReader(body), options)
+		_, err := newGuard(e.store).PutStream(e.Context(), token(e.T, 1), "out/k", strings.NewReader(body), options)
 		e.is(err, nil)
 		e.hasMD5("out/k", encodedMD5(body))
 	})
@@ -69,14 +70,11 @@ func TestKnownMD5OfPartsIsAdded(t *testing.T) {
 	})
 }
 
-// The same bytes again leave the staging key as an upload of one part, whose ETag is no MD5.
+// A large object leaves the staging key as an upload, whose ETag is no MD5.
 func TestKnownMD5SurvivesStaging(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
-		g := limitedGuard(e.store)
-		for n := range int64(2) {
-			e.programUploadAs(g, token(e.T, n+1), &engine.PutOptions{Stage: true, KnownMD5: encodedMD5("x")}).completes(nil, nil)
-		}
-		e.hasMD5("out/k", encodedMD5("x"))
+		e.uploadOf(e.guard(nil), engine.PutOptions{Stage: true, KnownMD5: encodedMD5(largeA)}, largeA).completes(nil, nil)
+		e.hasMD5("out/k", encodedMD5(largeA))
 	})
 }
 
@@ -108,16 +106,16 @@ func TestOnlyAnMD5IsCarriedOver(t *testing.T) {
 			m := mems3.New()
 			m.Overwrite("source", strings.Repeat("x", 8<<20+1), nil)
 			store := renamedETag{m, m.Newest("source").ETag, tt.etag}
-			options := &engine.Options{RootStore: mems3.New()}
+			var options engine.Options
 			if tt.profile != nil {
-				options.Profile = func(context.Context) (engine.Profile, error) { return *tt.profile, nil }
+				options.Profile = passingWith(*tt.profile)
 			}
 			from := engine.CopyFrom{Key: "source"}
 			if tt.otherBucket {
 				from.Store = store
 			}
 			inParts := &engine.CopyOptions{PutOptions: engine.PutOptions{PartSize: 8 << 20}}
-			if _, err := engine.New(store, options).Copy(t.Context(), token(t, 1), "k", from, inParts); err != nil {
+			if _, err := sharing(store, options).Copy(t.Context(), token(t, 1), "k", from, inParts); err != nil {
 				t.Fatal(err)
 			}
 			if got := m.Newest("k").Metadata[engine.MD5Key]; got != tt.want {
@@ -171,17 +169,18 @@ func TestMD5OfTheReplacedObjectIsChecked(t *testing.T) {
 			"same size": {other, encodedMD5(other)},
 			"appended":  {old + "b", ""},
 		} {
-			for kind, tokenOf := range map[string]func(*exclusiveFixture, int64) engine.Token{
-				"exclusive": (*exclusiveFixture).token, "shared": (*exclusiveFixture).sharedToken,
-			} {
-				t.Run(way+","+name+","+kind, func(t *testing.T) {
+			for _, shared := range map[string][]bool{"parts": {false}, "copy": {false, true}}[way] {
+				t.Run(fmt.Sprintf("%s,%s,shared=%t", way, name, shared), func(t *testing.T) {
 					withExclusiveFixture(t, func(e *exclusiveFixture) {
 						e.store.Bucket.CompletesAfterChange = true
-						g := e.guard(nil)
+						g, first, second := e.guard(nil), e.token(1), e.token(2)
+						if shared {
+							g, first, second = newGuard(e.store), token(e.T, 1), token(e.T, 2)
+						}
 						encrypted := carried
-						encrypted.SSE = "aws:kms" // a shared scope then remembers the ETag
-						e.is(errorOf(g.Put(e.Context(), tokenOf(e, 1), "out/k", engine.Bytes([]byte(old)), &encrypted)), nil)
-						write(e, g, tokenOf(e, 2), c.text)
+						encrypted.SSE = "aws:kms"
+						e.is(errorOf(g.Put(e.Context(), first, "out/k", engine.Bytes([]byte(old)), &encrypted)), nil)
+						write(e, g, second, c.text)
 						e.hasMD5("out/k", c.want)
 					})
 				})

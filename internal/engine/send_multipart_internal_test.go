@@ -44,40 +44,15 @@ func TestMultipartSizes(t *testing.T) {
 	for body, want := range map[int64][]int64{
 		0: {0}, 6*mib - 1: {6*mib - 1}, 6 * mib: {5 * mib, mib}, 10 * mib: {5 * mib, 5 * mib}, 10*mib + 1: {5 * mib, 5 * mib, 1},
 	} {
-		if got, err := writeWithRandom(0).cuts(verdict{}, body, MinPart); !slices.Equal(got, want) || err != nil {
+		if got, err := writeWithRandom(0).cuts(body, MinPart); !slices.Equal(got, want) || err != nil {
 			t.Errorf("%d: %v, %v", body, got, err)
 		}
 	}
-	for v, want := range map[verdict]int{{}: 510, {permitted: true}: limitedParts} {
-		if got, err := writeWithRandom(0).cuts(v, 2550*mib, MinPart); len(got) != want || err != nil {
-			t.Errorf("%+v: %d parts, %v", v, len(got), err)
-		}
+	if got, err := writeWithRandom(0).cuts(2550*mib, MinPart); len(got) != limitedParts || err != nil {
+		t.Errorf("%d parts, %v", len(got), err)
 	}
-	if _, err := writeWithRandom().cuts(verdict{}, 6*mib, MinPart); err == nil {
+	if _, err := writeWithRandom().cuts(6*mib, MinPart); err == nil {
 		t.Error("parts were cut without a salt")
-	}
-}
-
-func TestMultipartLedger(t *testing.T) {
-	seen := observation{date: time.Unix(1e9, 0)}
-	var m multipart
-	if m.inPartsOf(verdict{}, seen, 0); m.ledger != nil || m.outdated(verdict{ledger: &ledger{}}, seen) {
-		t.Errorf("without time limits: %+v", m.ledger)
-	}
-	v := verdict{ledger: &ledger{}}
-	m.inPartsOf(v, seen, 0)
-	if m.inPartsOf(v, observation{}, 0); m.ledger != nil {
-		t.Errorf("without a date: %+v", m.ledger)
-	}
-	for size, d := range map[int64]time.Duration{-1: 20 * time.Hour, 0: time.Hour, 1 << 30: 16384 * time.Second} {
-		m.inPartsOf(v, seen, size)
-		end := seen.date.Add(d)
-		if !m.ledger.base.Equal(end) || m.outdated(verdict{}, observation{date: end}) || !m.outdated(verdict{}, observation{date: end.Add(time.Second)}) {
-			t.Errorf("%d bytes: until %s", size, m.until)
-		}
-	}
-	if m.inOne(v); m.outdated(v, seen) || !m.outdated(verdict{ledger: &ledger{}}, seen) {
-		t.Error("a single part has the ledger of its verdict")
 	}
 }
 
@@ -136,7 +111,7 @@ func (s *forgetfulUploads) AbortUpload(context.Context, Upload) error {
 // An upload that is begun again may be cut into fewer parts. It has none of the lost upload's.
 func TestMultipartBegunAgainHasOnlyItsOwnParts(t *testing.T) {
 	s := &forgetfulUploads{}
-	w := sharedOn(s, nil).write
+	w := begun(s, nil)
 	var m multipart
 	for _, parts := range [][]Part{{{Number: 1, ETag: "a"}, {Number: 2, ETag: "b"}}, {{Number: 1, ETag: "c"}}} {
 		if err := m.begin(t.Context(), w, UploadRequest{}); err != nil {

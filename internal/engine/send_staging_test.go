@@ -74,12 +74,11 @@ func TestStagedUploadsWithOneWriteID(t *testing.T) {
 	}
 }
 
-// The same bytes again go as an upload of one part, which is too small to be staged.
+// A body that fits into one PUT is not staged.
 func TestStageOfASmallBody(t *testing.T) {
 	m := mems3.New()
-	for n := range int64(2) {
-		mustPut(t, limitedGuard(m), n+1, "k", "same", &engine.PutOptions{Stage: true})
-	}
+	m.Before = always("create-upload", engine.ErrDenied)
+	mustPut(t, newGuard(m), 1, "k", "small", &engine.PutOptions{Stage: true})
 }
 
 // TestContestedUpload: on a store that permanently refuses to complete an upload over an
@@ -125,7 +124,7 @@ func TestContestedForEver(t *testing.T) {
 // The attempts are also used up if the older owner writes between them.
 func TestContestedBetweenAttempts(t *testing.T) {
 	c := newContested(t, 1000, "k")
-	g := engine.New(c.Store, &engine.Options{Backoff: func(int) time.Duration {
+	g := sharing(c.Store, engine.Options{Backoff: func(int) time.Duration {
 		n := c.wrote.Add(1)
 		if n > 50 {
 			t.Fatal("it goes on")
@@ -182,7 +181,11 @@ func (badReader) Read([]byte) (int, error) { return 0, errors.New("bad") }
 func (e *exclusiveFixture) interruptedUpload(s engine.Store, tok engine.Token, o *engine.PutOptions) string {
 	e.Helper()
 	var log strings.Builder
-	g := engine.New(s, &engine.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	options := engine.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}
+	g := engine.New(s, &options)
+	if engine.OfWorkers(tok) {
+		g = sharing(s, options)
+	}
 	o.PartSize = engine.MinPart
 	_, err := g.Put(interruptedSoon(e.T), tok, "out/k", engine.Bytes(make([]byte, 7<<20)), o)
 	e.is(err, context.Canceled)
@@ -202,7 +205,7 @@ func (s lateAborter) AbortUpload(ctx context.Context, up engine.Upload) error {
 // The clean-up of a staged upload deletes the upload's key. That of a direct upload must not.
 func TestPutOffAbortKeepsTheObjectOfADirectUpload(t *testing.T) {
 	withoutScopes(t, "in a shared scope", func(e *exclusiveFixture) {
-		mustPut(e.T, e.guard(nil), 1, "out/k", "old", nil)
+		mustPut(e.T, newGuard(e.store), 1, "out/k", "old", nil)
 		e.interruptedUpload(&slowCompleter{Store: e.store, takes: 30 * time.Second}, token(e.T, 2), &engine.PutOptions{})
 		if _, err := e.store.Head(e.Context(), "out/k", engine.HeadOptions{}); err != nil {
 			e.Error(err)

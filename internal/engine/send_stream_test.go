@@ -31,19 +31,6 @@ func TestShortStreamAllocatesNoWholePart(t *testing.T) {
 	}
 }
 
-// That a stream is short shows only when it is read. It is then decided by the object, not by
-// what is remembered.
-func TestShortStreamAfterARememberedWrite(t *testing.T) {
-	for _, guardOf := range []func(engine.Store) *engine.Guard{newGuard, limitedGuard} {
-		m := mems3.New()
-		g := guardOf(m)
-		mustPut(t, g, 1, "k", "one", kms)
-		mustPut(t, guardOf(m), 3, "k", "three", kms)
-		_, err := g.PutStream(t.Context(), token(t, 2), "k", strings.NewReader("two"), nil)
-		wantRefusal(t, err, engine.ErrStale)
-	}
-}
-
 func TestShortStreamAfterAnObservation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // a slow stream takes a second HEAD
 		m := mems3.New()

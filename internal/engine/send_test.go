@@ -25,25 +25,6 @@ func TestSendOptions(t *testing.T) {
 	}
 }
 
-// The room that a refusal names is exactly what fits beside the record and the ledger.
-func TestSendRoom(t *testing.T) {
-	w := begun(&stubStore{put: func(_ context.Context, r PutRequest) error {
-		if len(r.Headers.Metadata) != 3 {
-			t.Errorf("sent %v", r.Headers.Metadata)
-		}
-		return nil
-	}}, nil)
-	v := verdict{action: create, ledger: &ledger{base: time.Unix(1_800_000_000, 0)}}
-	const room = 1875
-	for size, want := range map[int]string{room: "<nil>", room + 1: fmt.Sprintf("yours may take %d bytes", room)} {
-		own := map[string]string{"a": strings.Repeat("x", size-len("x-amz-meta-a"))}
-		_, err := w.putOnce(t.Context(), v, PutRequest{Headers: Headers{Metadata: own}})
-		if !strings.Contains(fmt.Sprint(err), want) || len(own) != 1 {
-			t.Errorf("%d bytes: %v; the caller's metadata has %d names", size, err, len(own))
-		}
-	}
-}
-
 // An eager source returns io.EOF together with its last bytes, as io.ReaderAt allows.
 type eager struct{ fixedHashSource }
 
@@ -102,20 +83,18 @@ func TestSendFailure(t *testing.T) {
 	}
 }
 
-// Only a request with a limit times out, and a success counts however late it is.
+// A request times out, but a success counts however late it is.
 func TestSendPatience(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		limit := Limit{From: time.Now(), For: time.Second}
-		for ends, v := range map[bool]verdict{true: {action: replace, timeLimit: limit}, false: {action: replace, optionalLimit: limit}} {
-			_, err := begun(&stubStore{}, nil).protocol.commit(t.Context(), v, false, func(ctx context.Context, _ Condition) (PutResult, error) {
-				if time.Sleep(time.Hour); (ctx.Err() != nil) != ends {
-					t.Errorf("%+v: %v", v, ctx.Err())
-				}
-				return PutResult{}, nil
-			})
-			if err != nil {
-				t.Error(err)
+		v := verdict{action: create, swap: &itemSwap{}, timeLimit: Limit{From: time.Now(), For: time.Second}}
+		_, err := begunInScope(&stubStore{}).commit(t.Context(), v, false, func(ctx context.Context, _ Condition) (PutResult, error) {
+			if time.Sleep(time.Hour); ctx.Err() == nil {
+				t.Error("the request has no timeout")
 			}
+			return PutResult{}, nil
+		})
+		if err != nil {
+			t.Error(err)
 		}
 	})
 }
@@ -134,63 +113,40 @@ func TestSendNotYet(t *testing.T) {
 	}
 }
 
-// Bytes that carry their write id do not need the bucket's settings.
-func TestSendOwnBytes(t *testing.T) {
-	s := &stubStore{}
-	w := begun(s, nil)
-	w.spec.uniqueBytes = true
-	if kind, err := w.etagKind(t.Context(), etagFactors{}); kind != ETagUnique || err != nil || s.asked != 0 {
-		t.Errorf("%s, %v after %d requests", kind, err, s.asked)
-	}
-}
-
 // A recheck between the parts of an upload ends it if it is too late, or if the check fails.
 func TestEngineRecheck(t *testing.T) {
 	for name, tt := range map[string]struct {
 		held                int64
-		object, fence, want error
+		object, table, want error
 	}{
-		"in time":       {4, nil, ErrNotFound, nil},
-		"too late":      {6, nil, ErrNotFound, ErrStale},
-		"object denied": {4, ErrDenied, ErrNotFound, ErrDenied},
-		"fence denied":  {4, nil, ErrDenied, ErrDenied},
+		"in time":       {4, nil, nil, nil},
+		"too late":      {6, nil, nil, ErrStale},
+		"object denied": {4, ErrDenied, nil, ErrDenied},
+		"item denied":   {4, nil, ErrDenied, ErrDenied},
 	} {
-		s := &stubStore{}
-		w := begun(s, nil)
-		held := w.res.Record
-		held.Number = tt.held
-		s.head = func(key string) (Object, error) {
-			if IsOwn(key) {
-				return Object{}, tt.fence
+		synctest.Test(t, func(t *testing.T) {
+			s := &stubStore{}
+			w := begunInScope(s)
+			w.table.(*MemTable).Around = func(context.Context, string, func()) error { return tt.table }
+			held := w.res.Record
+			held.Number = tt.held
+			s.head = func(string) (Object, error) {
+				return Object{ETag: "e", Date: time.Now(), Headers: Headers{Metadata: map[string]string{RecordKey: held.String()}}}, tt.object
 			}
-			return Object{ETag: "e", Headers: Headers{Metadata: map[string]string{RecordKey: held.String()}}}, tt.object
-		}
-		if err := w.recheck(t.Context()); !errors.Is(err, tt.want) {
-			t.Errorf("%s: %v", name, err)
-		}
+			if err := w.recheck(t.Context()); !errors.Is(err, tt.want) {
+				t.Errorf("%s: %v", name, err)
+			}
+		})
 	}
 }
 
-// Whatever a sender decides, no large PUT goes under a permit.
-func TestSendNoLargePutUnderPermit(t *testing.T) {
+// Whatever a sender decides, no PUT is large.
+func TestSendNoLargePut(t *testing.T) {
 	for size, want := range map[int64]error{6<<20 - 1: nil, 6 << 20: ErrInvalid} {
 		w := begun(&stubStore{put: func(context.Context, PutRequest) error { return nil }}, nil)
-		_, err := w.putOnce(t.Context(), verdict{action: create, permitted: true}, PutRequest{Body: ReaderAt(strings.NewReader(""), size)})
+		_, err := w.putOnce(t.Context(), verdict{action: create}, PutRequest{Body: ReaderAt(strings.NewReader(""), size)})
 		if !errors.Is(err, want) {
 			t.Errorf("%d bytes: %v, want %v", size, err, want)
 		}
-	}
-}
-
-// Without a permit, one PUT may be large.
-func TestSendLargePutWithoutPermit(t *testing.T) {
-	var sent int64
-	w := begun(&stubStore{put: func(_ context.Context, r PutRequest) error {
-		sent = r.Body.Size()
-		return nil
-	}}, nil)
-	_, err := w.putOnce(t.Context(), verdict{action: create}, PutRequest{Body: ReaderAt(strings.NewReader(""), 6<<20)})
-	if err != nil || sent != 6<<20 {
-		t.Errorf("%d bytes were sent: %v", sent, err)
 	}
 }

@@ -6,29 +6,20 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
-
-	"github.com/s3fence/s3fence/internal/base/private"
 )
 
-var sessionToken = partialToken(IssuerID{1}, "s", 5, "")
+var sessionToken = partialToken(IssuerID{1}, "s", 5, "s3://here/")
 
 // unclaimedSession returns a session that makes no request by itself.
-func unclaimedSession(t *testing.T, o SessionOptions) *Session {
-	t.Helper()
-	o.NoClaim = true
-	denied := &stubStore{head: func(string) (Object, error) { return Object{}, ErrDenied }}
-	s, err := New(denied, nil).ResumeSession(t.Context(), sessionToken, &o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
+func unclaimedSession(o SessionOptions) *Session {
+	return &Session{g: New(unaskedStore{}, nil), tok: sessionToken, count: o.Next, last: o.LastSequence, busy: make(map[string]*keyLock)}
 }
 
 // Writes to one key run one at a time, in the order of their sequences. One that gives up waiting
 // lets no other pass, and a key takes no memory once its writes are over.
 func TestSessionOrdersTheWritesToAKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, running, finish := unclaimedSession(t, SessionOptions{}), make(chan int64, 9), make(chan struct{})
+		s, running, finish := unclaimedSession(SessionOptions{}), make(chan int64, 9), make(chan struct{})
 		start := func(ctx context.Context, key string) {
 			go s.Do(ctx, key, func(_ Token, sequence int64) error { running <- sequence; <-finish; return nil })
 		}
@@ -78,7 +69,7 @@ func sequenceOfDo(t *testing.T, s *Session, want error) (got int64) {
 }
 
 func TestSessionEndsAtTheLastSequence(t *testing.T) {
-	s := unclaimedSession(t, SessionOptions{LastSequence: MaxSequence - 1})
+	s := unclaimedSession(SessionOptions{LastSequence: MaxSequence - 1})
 	if last, beyond := sequenceOfDo(t, s, ErrExists), sequenceOfDo(t, s, ErrInvalid); last != MaxSequence || beyond != 0 {
 		t.Errorf("it wrote with %d, and then with %d", last, beyond)
 	}
@@ -87,7 +78,7 @@ func TestSessionEndsAtTheLastSequence(t *testing.T) {
 // Processes that share a token count their writes together. Without a sequence nothing is written.
 func TestSessionTakesItsSequencesFromNext(t *testing.T) {
 	var fails error
-	s := unclaimedSession(t, SessionOptions{Next: func(context.Context) (int64, error) { return 40, fails }})
+	s := unclaimedSession(SessionOptions{Next: func(context.Context) (int64, error) { return 40, fails }})
 	if got := sequenceOfDo(t, s, ErrExists); got != 40 {
 		t.Errorf("it wrote with %d", got)
 	}
@@ -97,17 +88,15 @@ func TestSessionTakesItsSequencesFromNext(t *testing.T) {
 	}
 }
 
-// NoClaim spares a session none of its checks, and does not apply to an exclusive scope.
 func TestSessionThatCannotOpen(t *testing.T) {
-	exclusive := sessionToken
-	private.Field(&exclusive).Home = "s3://here/"
+	shared := partialToken(IssuerID{1}, "s", 5, "")
 	for _, tt := range []struct {
 		tok  Token
 		last int64
 		want error
-	}{{Token{}, 0, ErrMissingToken}, {sessionToken, MaxSequence, ErrInvalid}, {exclusive, 0, ErrStoreUnsafe}} {
-		sharedOnly := func(context.Context) (Profile, error) { return Profile{Pass: true}, nil }
-		_, err := New(&answeringStore{}, &Options{Profile: sharedOnly}).ResumeSession(t.Context(), tt.tok, &SessionOptions{NoClaim: true, LastSequence: tt.last})
+	}{{Token{}, 0, ErrMissingToken}, {sessionToken, MaxSequence, ErrInvalid}, {sessionToken, 0, ErrStoreUnsafe}, {shared, 0, ErrForWorkers}} {
+		withoutLimits := func(context.Context) (Profile, error) { return Profile{Pass: true}, nil }
+		_, err := New(&answeringStore{}, &Options{Profile: withoutLimits}).ResumeSession(t.Context(), tt.tok, &SessionOptions{LastSequence: tt.last})
 		if !errors.Is(err, tt.want) {
 			t.Errorf("got %v, want %v", err, tt.want)
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,37 +32,34 @@ func TestSlowReadsOfTheFenceAreShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const head = 1100 * time.Millisecond
 		m := mems3.New()
+		g := newGuard(m)
+		mustPut(t, g, 1, "first", "", nil)
+		time.Sleep(time.Minute)
 		m.Before = func(op, _ string) error {
-			if op == "head" {
+			if op != "put" {
 				time.Sleep(head)
 			}
 			return nil
 		}
-		if took := putConcurrently(t, engine.New(m, nil), nil); took > 3*head {
+		scopeOf(m).root.Before = m.Before
+		if took := putConcurrently(t, g, nil); took > 3*head {
 			t.Errorf("it took %s", took)
 		}
 	})
 }
 
-// A slow read that began too long before a write asked for it may have missed a claim.
+// A slow read that began too long before a write asked for it may have missed a repair.
 func TestWaiterDoesNotUseAnOldReadOfTheFence(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := mems3.New()
-		mustClaim(t, engine.New(m, nil), 1)
-		var delayed atomic.Bool
-		g := engine.New(&tampered{Store: m, head: func(engine.HeadOptions, *engine.Object) error {
-			if !delayed.Swap(true) {
-				time.Sleep(5 * time.Second)
-			}
-			return nil
-		}}, nil)
+	withWorkers(t, func(e *workersFixture) {
+		time.Sleep(time.Minute)
+		e.next("read", followedBy(func() { time.Sleep(5 * time.Second) }))
 		var first sync.WaitGroup
-		first.Go(func() { _ = tryPut(t, g, 1, "first", "x", nil) })
+		first.Go(func() { _, _ = e.g.Put(e.Context(), e.token(1), "out/first", engine.Bytes(nil), nil) })
 		defer first.Wait()
 		time.Sleep(time.Second / 2)
-		mustClaim(t, engine.New(m, nil), 2)
-		time.Sleep(2 * time.Second)
-		wantRefusal(t, tryPut(t, g, 1, "second", "x", nil), engine.ErrStale)
+		e.is(e.repair(2), nil)
+		time.Sleep(3 * time.Second)
+		e.is(e.write(1, "A"), engine.ErrStale)
 	})
 }
 
@@ -78,19 +74,14 @@ func TestWritersRetryConcurrently(t *testing.T) {
 			o.Profile = func(context.Context) (engine.Profile, error) { return engine.Profile{}, fail() }
 		},
 		"fence": func(m *mems3.Store, _ *engine.Options) {
-			m.Before = func(_, key string) error {
-				if engine.IsOwn(key) {
-					return fail()
-				}
-				return nil
-			}
+			scopeOf(m).root.Before = func(string, string) error { return fail() }
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			m := mems3.New()
 			o := engine.Options{Backoff: func(int) time.Duration { return time.Second }}
 			breakIt(m, &o)
-			if took := putConcurrently(t, engine.New(m, &o), errLost); took > 2*oneWrite {
+			if took := putConcurrently(t, sharing(m, o), errLost); took > 2*oneWrite {
 				t.Errorf("without the %s, it took %s", what, took)
 			}
 		})
@@ -99,7 +90,7 @@ func TestWritersRetryConcurrently(t *testing.T) {
 
 func TestCancelledReadOfTheProfileFailsNoOtherWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := engine.New(mems3.New(), &engine.Options{MaxAttempts: 1, Profile: func(ctx context.Context) (engine.Profile, error) {
+		g := sharing(mems3.New(), engine.Options{MaxAttempts: 1, Profile: func(ctx context.Context) (engine.Profile, error) {
 			time.Sleep(time.Minute / 2)
 			return testProfile(), ctx.Err()
 		}})

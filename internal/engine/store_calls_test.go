@@ -53,7 +53,7 @@ func TestStoreWithAndWithoutEachAbility(t *testing.T) {
 	}{
 		"DeleteVersion": {func(e *exclusiveFixture, g *engine.Guard, used map[string]bool) string {
 			e.store.Configure(func(s *engine.Settings) { s.Versioning = engine.VersioningOn })
-			_, err := g.Put(e.Context(), token(e.T, 1), "k", engine.Bytes(large), &engine.PutOptions{Stage: true})
+			_, err := g.Put(e.Context(), e.token(1), "out/k", engine.Bytes(large), &engine.PutOptions{Stage: true})
 			e.is(err, nil)
 			return fmt.Sprint("version deleted: ", used["DeleteVersion"])
 		}, "version deleted: true", "version deleted: false", true},
@@ -107,7 +107,7 @@ type restoredCounter struct{ last int64 }
 
 func (c *restoredCounter) Issue(_ context.Context, scope string) (engine.Token, error) {
 	c.last++
-	return engine.NewToken(jobIssuerID, scope, c.last)
+	return engine.Counter{Issuer: jobIssuerID, Home: memHome}.Token(scope, c.last)
 }
 
 func (c *restoredCounter) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
@@ -119,18 +119,11 @@ func (c *restoredCounter) IssueAfter(ctx context.Context, claim engine.Record) (
 
 // Repeated calls don't advance a rolled-back counter past the claim.
 func TestRolledBackCounterStaysRefused(t *testing.T) {
-	g := engine.New(mems3.New(), nil)
-	claimed, err := engine.NewToken(jobIssuerID, "shared", 3)
-	if err == nil {
-		_, err = g.Claim(t.Context(), claimed, nil)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	iss := &restoredCounter{1}
-	for i := range 5 {
-		if _, err := g.Issue(t.Context(), iss, "shared"); !errors.Is(err, engine.ErrIssuerRefuses) {
-			t.Errorf("call %d: %v", i, err)
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
+		g, iss := e.guard(nil), &restoredCounter{1}
+		e.claimEnds(g, 3, false, engine.Claimed)
+		for range 5 {
+			e.is(errorOf(g.Issue(e.Context(), iss, "job")), engine.ErrIssuerRefuses)
 		}
-	}
+	})
 }

@@ -311,7 +311,7 @@ func TestAdviceWhenAReplacementIsRefused(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		mustPut(e.T, newGuard(e.store), 1, "k", "first", nil)
 		e.store.Before = always("put", engine.ErrPreconditionFailed)
-		_, err := newGuard(e.store).Put(e.Context(), token(e.T, 2), "k", engine.Bytes(nil), &engine.PutOptions{AcceptRepeatableETag: true})
+		_, err := newGuard(e.store).Put(e.Context(), token(e.T, 2), "k", engine.Bytes(nil), nil)
 		e.advises(err, storefault.Refuses, storefault.Split("s3://mem/k"))
 	})
 }
@@ -378,7 +378,7 @@ func TestAdviceForASplitObject(t *testing.T) {
 
 		_, err = newGuard(e.store).Put(e.Context(), token(e.T, 1), "k", engine.Bytes(nil), nil)
 		e.is(err, nil)
-		_, err = newGuard(&splitStore{Store: e.store}).Put(e.Context(), token(e.T, 2), "k", engine.Bytes(nil), &engine.PutOptions{AcceptRepeatableETag: true})
+		_, err = newGuard(&splitStore{Store: e.store}).Put(e.Context(), token(e.T, 2), "k", engine.Bytes(nil), nil)
 		heals(err, "k")
 	})
 }

@@ -27,17 +27,9 @@ func defaultLog(t *testing.T) *bytes.Buffer {
 
 func TestSafetyWarningsNeedNoLogger(t *testing.T) {
 	for warning, provoke := range map[string]func(*testing.T, engine.Options){
-		"believed to give unique ETags": func(t *testing.T, o engine.Options) {
-			m := mems3.New()
-			m.MD5UnderKMS = true
-			mustPut(t, engine.New(m, &o), 1, "k", "x", kms)
-		},
-		"set back without s3fence": func(t *testing.T, o engine.Options) {
-			m := mems3.New()
-			g := engine.New(m, &o)
-			mustPut(t, g, 5, "k", "five", kms)
-			m.Overwrite("k", "four", map[string]string{engine.RecordKey: recordOf(t, "4").String()})
-			mustPut(t, g, 6, "k", "six", kms)
+		"the limit multipart": func(t *testing.T, o engine.Options) {
+			o.Profile = passingWith(engine.Profile{Limits: []string{"multipart"}})
+			mustPut(t, sharing(mems3.New(), o), 1, "k", strings.Repeat("x", 6*mib), nil)
 		},
 	} {
 		t.Run(warning, func(t *testing.T) {
@@ -61,7 +53,7 @@ func TestOrdinaryWritesLogNothingByDefault(t *testing.T) {
 	m.Before = once("put", 1, errLost)
 	g := newGuard(m)
 	mustPut(t, g, 2, "k", "x", nil)
-	mustPut(t, g, 3, "k", "y", &engine.PutOptions{AcceptRepeatableETag: true})
+	mustPut(t, g, 3, "k", "y", nil)
 	wantRefusal(t, tryPut(t, g, 1, "k", "z", nil), engine.ErrStale)
 	if logged.Len() > 0 {
 		t.Error(logged)

@@ -17,13 +17,11 @@ func floorRecord(id engine.IssuerID, n int64) *engine.Record {
 // Workers share one read of the fence for a second.
 func TestWorkerReadsTheFenceBesideItsHead(t *testing.T) {
 	withWorkers(t, func(e *workersFixture) {
-		e.deeplyEqual(e.g.KnownFence(workersScope), (*engine.ExclusiveScope)(nil))
+		e.openScope()
 		e.next("read", arrivingAfter(time.Second))
 		e.next("head", arrivingAfter(time.Second))
 		e.takes(time.Second, time.Second, func() { e.is(e.write(1, "A"), nil) })
 		e.sentOf("read", 1)
-		e.deeplyEqual(e.g.KnownFence(workersScope).Number, int64(1))
-		e.deeplyEqual(e.worker(engine.Options{Root: "team"}).KnownFence(workersScope), (*engine.ExclusiveScope)(nil))
 
 		time.Sleep(999 * time.Millisecond)
 		e.is(e.write(2, "B"), nil)
@@ -53,6 +51,7 @@ func TestWorkerNeedsARecentFence(t *testing.T) {
 
 func TestWorkerCannotReadTheFence(t *testing.T) {
 	withWorkers(t, func(e *workersFixture) {
+		e.openScope()
 		e.next("read", failing(engine.ErrDenied), failing(engine.ErrDenied))
 		e.is(e.write(1, "A"), engine.ErrDenied)
 		e.sent("item head")
@@ -127,7 +126,7 @@ func TestWorkerOfALeftScope(t *testing.T) {
 
 func TestWorkerOfAnotherCounter(t *testing.T) {
 	withoutWorkers(t, func(e *workersFixture) {
-		o := owningFolders("out/")
+		o := sharingFolders("out/")
 		o.Issuer = engine.IssuerID{2}
 		e.is(errorOf(e.g.MakeWorkers(e.Context(), workersScope, o)), nil)
 		e.refusedWhole(e.write(1, "A"), engine.Refusal{
@@ -153,12 +152,12 @@ func TestWorkersAndJobsRefuseEachOther(t *testing.T) {
 		e.is(e.makeScope(workersScope, "out/"), nil)
 		e.is(e.claimScope(workersScope, 1), nil)
 		e.is(e.write(1, "A"), engine.ErrMalformedToken)
-		e.refusedWhole(errorOf(e.g.MakeWorkers(e.Context(), workersScope, owningFolders("out/"))), ofJob)
+		e.refusedWhole(errorOf(e.g.MakeWorkers(e.Context(), workersScope, sharingFolders("out/"))), ofJob)
 		e.refusedWhole(e.repair(100), ofJob)
 		e.refusedWhole(e.end(), ofJob)
 
 		e.leave(workersScope)
-		time.Sleep(time.Second)
+		e.g = e.worker(engine.Options{})
 		e.is(e.write(1, "A"), engine.ErrStale)
 		e.is(e.repair(100), engine.ErrIssuerRefuses)
 		e.is(e.end(), nil)

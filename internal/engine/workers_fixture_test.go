@@ -37,7 +37,7 @@ var (
 	workersFenceKey = engine.ScopeFenceKey("", workersScope)
 )
 
-// A workersFixture is a bucket with a scope for workers, which owns out/. It notes and intercepts the requests of its
+// A workersFixture is a bucket with a shared scope, which owns out/. It notes and intercepts the requests of its
 // workers: those of a [engine.MemTable], a "head" of an output, the "send" that changes one, and a "read" or a "change"
 // of the fence.
 type workersFixture struct {
@@ -60,7 +60,7 @@ type intercept func(ctx context.Context, apply func()) error
 // withoutWorkers runs f in fake time, before the scope is created.
 func withoutWorkers(t *testing.T, f func(e *workersFixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		e := &workersFixture{exclusiveFixture: &exclusiveFixture{T: t, store: punctualStore()}, table: engine.NewMemTable(), faults: map[string][]intercept{}}
+		e := &workersFixture{exclusiveFixture: &exclusiveFixture{T: t, store: punctualStore()}, table: engine.NewMemTable(jobIssuerID), faults: map[string][]intercept{}}
 		e.table.Around = e.around
 		e.g = e.worker(engine.Options{Logger: slog.New(slog.NewTextHandler(&e.warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))})
 		f(e)
@@ -69,17 +69,30 @@ func withoutWorkers(t *testing.T, f func(e *workersFixture)) {
 
 func withWorkers(t *testing.T, f func(e *workersFixture)) {
 	withoutWorkers(t, func(e *workersFixture) {
-		e.is(errorOf(e.guard(nil).MakeWorkers(e.Context(), workersScope, owningFolders("out/"))), nil)
+		e.is(errorOf(e.guard(nil).MakeWorkers(e.Context(), workersScope, sharingFolders("out/"))), nil)
 		f(e)
 	})
+}
+
+func sharingFolders(prefixes ...string) engine.WorkersOptions {
+	return engine.WorkersOptions{Issuer: jobIssuerID, Owns: owningFolders(prefixes...).Owns}
 }
 
 // worker returns the Guard of another process. It pauses for a tenth of a second after a failure.
 func (e *workersFixture) worker(o engine.Options) *engine.Guard {
 	o.Backoff = func(int) time.Duration { return 100 * time.Millisecond }
-	g := engine.New(workersStore{e.store, e}, &o)
-	g.JoinWorkers(workersScope, e.table)
-	return g
+	o.Issuer = e.table.Of
+	return engine.New(workersStore{e.store, e}, &o)
+}
+
+// openScope opens the scope in g, and waits until g must read the fence again.
+func (e *workersFixture) openScope() *engine.SharedScope {
+	e.Helper()
+	s, err := e.g.SharedScope(e.Context(), workersScope)
+	e.is(err, nil)
+	time.Sleep(3 * time.Second)
+	e.requests()
+	return s
 }
 
 // next intercepts the next requests of a kind. A nil intercept lets one pass.
@@ -197,8 +210,7 @@ func (e *workersFixture) writes(n int64, text string, want engine.Outcome) {
 // another makes a write in another process, whose requests are neither noted nor intercepted.
 func (e *workersFixture) another(n int64, text string) {
 	e.Helper()
-	g := e.guard(nil)
-	g.JoinWorkers(workersScope, e.table)
+	g := e.guard(&engine.Options{Issuer: e.table.Of})
 	e.table.Around = nil
 	defer func() { e.table.Around = e.around }()
 	e.is(errorOf(e.writeWith(e.Context(), g, n, text, engine.PutOptions{})), nil)
@@ -284,11 +296,11 @@ func (e *workersFixture) fenceHas(number int64, quiet int) {
 }
 
 func (e *workersFixture) repair(floor int64) error {
-	return errorOf(e.worker(engine.Options{}).RepairWorkers(e.Context(), e.token(floor), workersURL, false))
+	return errorOf(e.worker(engine.Options{}).RepairWorkers(e.Context(), e.token(floor), []string{workersURL}, false))
 }
 
 func (e *workersFixture) end() error {
-	return errorOf(e.worker(engine.Options{}).EndWorkers(e.Context(), workersScope, jobIssuerID, workersURL))
+	return errorOf(e.worker(engine.Options{}).EndWorkers(e.Context(), memHome, workersScope, jobIssuerID, []string{workersURL}))
 }
 
 // A workersStore passes its requests through [workersFixture.around].

@@ -28,7 +28,10 @@ func (g *Guard) OpenShared(ctx context.Context, iss Issuer, scope string) (*Shar
 	if err != nil {
 		return nil, err
 	}
-	if !found.isShared() {
+	switch {
+	case found.fence == nil && tableOf(iss) == nil: // nothing shows which kind of scope it is
+		return nil, errOwnIssuer(found.name)
+	case !found.isShared():
 		return nil, RefuseWorkers(cmp.Or(found.url, "scope "+found.name))
 	}
 	return g.openFound(found, scope)
@@ -77,7 +80,7 @@ func (g *Guard) openFound(found foundScope, as string) (*SharedScope, error) {
 
 	s := &SharedScope{
 		g: g, holder: h, id: f.Issuer, counter: found.counter, table: tableOf(found.counter),
-		opened: f, given: found.given, verifying: make(gate, 1),
+		opened: f, given: found.given, verifying: newJointCall(),
 	}
 	if previous := g.openedShared(f.Scope); previous != nil {
 		if r := previous.rollback.Load(); r != nil && r.floor == f.Number { // the scope was not repaired since
@@ -97,40 +100,41 @@ func errOwnIssuer(scope string) error {
 // SharedScope returns the shared scope with this name, in which a write with one of its tokens takes place. It opens that
 // scope with Options.Issuer if necessary.
 func (g *Guard) SharedScope(ctx context.Context, scope string) (*SharedScope, error) {
-	usable := func() *SharedScope {
-		if s := g.openedShared(scope); s != nil && (g.options.Issuer == nil || !s.refused.Load()) {
-			return s
-		}
-		return nil
+	usable := func() bool {
+		s := g.openedShared(scope)
+		return s != nil && (g.options.Issuer == nil || !s.refused.Load())
 	}
-	if s := usable(); s != nil {
-		return s, nil
+	if usable() {
+		return g.openedShared(scope), nil
 	}
 	if g.options.Issuer == nil {
 		return nil, invalid("this Guard has taken no token of shared scope %s, so it doesn't know the issuer that has the scope's key items: "+
 			"set Options.Issuer", scope)
 	}
 
-	unlock, err := g.joining.lock(ctx)
-	if err != nil {
+	stored, _ := g.joining.LoadOrStore(scope, newJointCall())
+	joining, _ := stored.(*jointCall)
+	if err := joining.do(ctx, usable, func() error { return g.openForWrites(ctx, scope) }); err != nil {
 		return nil, err
 	}
-	defer unlock()
-	if s := usable(); s != nil {
-		return s, nil
-	}
+	return g.openedShared(scope), nil
+}
+
+// openForWrites opens the shared scope with this name with Options.Issuer.
+func (g *Guard) openForWrites(ctx context.Context, scope string) error {
 	iss, err := g.options.Issuer(ctx, scope)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	found, err := g.findScope(ctx, iss, scope)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if !found.isShared() {
-		return nil, cmp.Or(found.checkNotLeft(), error(sharedToken(scope, "", "scope "+scope)))
+		return cmp.Or(found.checkNotLeft(), error(sharedToken(scope, "", "scope "+scope)))
 	}
-	return g.openFound(found, scope)
+	_, err = g.openFound(found, scope)
+	return err
 }
 
 // A foundScope is the result of [Guard.findScope].

@@ -8,13 +8,19 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // derivedFromMany is a scope that the named worker "many" has derived from a source key.
 var derivedFromMany = "many/s3-" + strings.Repeat("0", 32)
 
 func (e *workersFixture) checkReplaceable() (unfenced string, err error) {
-	return e.worker(engine.Options{}).CheckReplaceable(e.Context(), workersScope, workersURL)
+	s, err := e.sample()
+	return s.Unfenced, err
+}
+
+func (e *workersFixture) sample() (engine.Sample, error) {
+	return e.worker(engine.Options{}).CheckReplaceable(e.Context(), workersScope, jobIssuerID, workersURL)
 }
 
 func TestWorkerReplacesUnfencedObjects(t *testing.T) {
@@ -49,8 +55,7 @@ func TestWorkerReplacesOrphans(t *testing.T) {
 						Err: errors.New("stop its writers and leave that scope first (at its root, and also at the top of the bucket), or choose another prefix"),
 					})
 				}
-				refused() // the scope has no fence
-				e.is(errorOf(e.guard(nil).Claim(e.Context(), e.sharedToken(1), nil)), nil)
+				plantUnconverted(e.store, e.oldToken(1))
 				refused()
 				e.is(errorOf(e.guard(&engine.Options{NoWait: true}).Leave(e.Context(), "", "many", jobIssuerID)), engine.ErrLeaseHeld)
 				refused()
@@ -78,13 +83,52 @@ func TestOrphanOfANumberedScope(t *testing.T) {
 	})
 }
 
-// Only a shared scope has derived ones, so an exclusive scope with the parent's name shows nothing.
-func TestParentOfADerivedScopeIsShared(t *testing.T) {
-	withWorkers(t, func(e *workersFixture) {
-		e.plantRecord(outputKey, derivedFromMany, 1000, engine.Live)
-		e.plantScope("many", 1, "elsewhere/")
-		e.is(e.write(1, "A"), engine.ErrScopeMismatch)
-	})
+// Another named scope's object counts as unfenced, unless that scope's fence can't be read or admits writers at the key.
+// Another URL scope's object needs a fence that shows that.
+func TestWorkerMeetsAnotherScope(t *testing.T) {
+	nothing := func(*workersFixture) {}
+	elsewhere := scopeOfFolder("elsewhere/")
+	sharedAt := func(prefix string) func(*workersFixture) {
+		return func(e *workersFixture) {
+			apart, key := mems3.New(), engine.ScopeFenceKey("", "many")
+			e.is(errorOf(engine.New(apart, nil).MakeWorkers(e.Context(), "many", sharingFolders(prefix))), nil)
+			e.store.Overwrite(key, apart.Body(key), apart.Newest(key).Metadata)
+		}
+	}
+	for name, c := range map[string]struct {
+		scope   string
+		arrange func(*workersFixture)
+		want    error
+		// asks is set if init must ask whether the scope's writers have ended.
+		asks bool
+	}{
+		"no fence":                     {"many", nothing, nil, true},
+		"a position token":             {derivedFromMany, nothing, nil, true},
+		"a job with the parent's name": {derivedFromMany, func(e *workersFixture) { e.plantScope("many", 1, "out/") }, nil, true},
+		"a job elsewhere":              {"many", func(e *workersFixture) { e.plantScope("many", 1, "elsewhere/") }, nil, false},
+		"a job here":                   {"many", func(e *workersFixture) { e.plantScope("many", 1, "out/") }, engine.ErrScopeMismatch, false},
+		"workers elsewhere":            {"many", sharedAt("elsewhere/"), nil, false},
+		"workers here":                 {"many", sharedAt("out/"), engine.ErrScopeMismatch, false},
+		"a damaged fence":              {"many", func(e *workersFixture) { e.plantDamagedScope("many") }, engine.ErrScopeMismatch, false},
+		"an unreadable fence":          {"many", func(e *workersFixture) { e.denyUnder("head", engine.ScopeFenceKey("", "many")) }, engine.ErrScopeMismatch, false},
+		"a URL without a fence":        {elsewhere, nothing, engine.ErrScopeMismatch, false},
+		"a URL elsewhere":              {elsewhere, func(e *workersFixture) { e.plantScope(elsewhere, 1, "elsewhere/") }, nil, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withWorkers(t, func(e *workersFixture) {
+				for _, key := range []string{outputKey, "out/other"} {
+					e.plantRecord(key, c.scope, 1000, engine.Live)
+				}
+				c.arrange(e)
+				s, err := e.sample()
+				e.is(err, c.want)
+				if asks := len(s.Others) == 1 && s.Others[0].Scope == "many"; asks != c.asks || len(s.Others) > 1 {
+					e.Errorf("the sample has %+v", s.Others)
+				}
+				e.is(e.write(1, "A"), c.want)
+			})
+		})
+	}
 }
 
 // Every event has its own token, and must not cost a read of the other scope's fence.
@@ -99,17 +143,24 @@ func TestWorkersShareTheirLookups(t *testing.T) {
 	})
 }
 
+// The scope's own fence admits only one counter, so another counter's object is an orphan.
 func TestWorkerMeetsAnotherCounter(t *testing.T) {
 	withWorkers(t, func(e *workersFixture) {
-		held := e.record(1, engine.Live)
+		held := e.record(9, engine.Live)
 		held.Issuer = engine.IssuerID{2}
 		e.store.Overwrite(outputKey, "", map[string]string{engine.RecordKey: held.String()})
-		e.refusedWhole(e.write(5, "A"), engine.Refusal{
-			Reason: engine.ErrIssuerMismatch, Key: outputKey, URL: outputURL, Offered: e.record(5, engine.Live), Held: &held,
-			Detail: "delete the object with another client",
-		})
-		e.store.Remove(outputKey)
-		e.writes(5, "A", engine.Created)
+		e.writes(5, "A", engine.Replaced)
+	})
+}
+
+func TestSampleFindsTheHighestOwnNumber(t *testing.T) {
+	withoutWorkers(t, func(e *workersFixture) {
+		for key, n := range map[string]int64{"out/a": 3, "out/b": 9, "out/c": 4} {
+			e.plantRecord(key, workersScope, n, engine.Live)
+		}
+		s, err := e.sample()
+		e.is(err, nil)
+		e.deeplyEqual([]any{s.Highest.Number, s.Highest.URL}, []any{int64(9), "s3://mem/out/b"})
 	})
 }
 
@@ -125,6 +176,7 @@ func TestCheckReplaceableSkips(t *testing.T) {
 		// What is skipped does not end the check.
 		e.store.Overwrite("out/b", "", nil)
 		e.plantRecord("out/c", "many", 1, engine.Live)
+		plantUnconverted(e.store, e.oldToken(1))
 		e.is(errorOf(e.checkReplaceable()), engine.ErrScopeMismatch)
 	})
 }
@@ -139,7 +191,7 @@ func TestCheckReplaceableFails(t *testing.T) {
 			}
 			return nil
 		})
-		e.is(errorOf(e.g.CheckReplaceable(ctx, workersScope, workersURL)), context.DeadlineExceeded)
+		e.is(errorOf(e.g.CheckReplaceable(ctx, workersScope, jobIssuerID, workersURL)), context.DeadlineExceeded)
 
 		e.denyUnder("list", "out/")
 		err := errorOf(e.checkReplaceable())

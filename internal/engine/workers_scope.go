@@ -29,7 +29,7 @@ type SharedScope struct {
 	// rollback is set once this process has seen that the counter was rolled back.
 	rollback atomic.Pointer[rollback]
 
-	verifying gate
+	verifying *jointCall
 	verified  atomic.Pointer[verification]
 }
 
@@ -171,18 +171,10 @@ func (s *SharedScope) verifyCounter(ctx context.Context, f *ExclusiveScope) erro
 		v := s.verified.Load()
 		return v != nil && v.floor == f.Number && age(v.at) < verificationMaxAge
 	}
-	if current() {
-		return nil
-	}
-	unlock, err := s.verifying.lock(ctx)
-	if err != nil {
+	return s.verifying.do(ctx, current, func() error {
+		_, err := s.take(f, func() (Token, error) { return s.peek(ctx, 0) })
 		return err
-	}
-	defer unlock()
-	if !current() {
-		_, err = s.take(f, func() (Token, error) { return s.peek(ctx, 0) })
-	}
-	return err
+	})
 }
 
 // checkIssued refuses the counter of a new token that the fence of a shared scope would not admit.

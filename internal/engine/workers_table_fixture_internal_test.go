@@ -9,23 +9,87 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/private"
 )
 
-// A MemTable keeps key items in memory. It has no counter.
+// forWorkers keeps the embedded field unexported.
+type forWorkers = private.Value[WorkerTable]
+
+// A MemTable is an [EventIssuer] that keeps one counter, its events and the key items in memory.
 type MemTable struct {
-	WorkerTable
-	// Around, unless nil, gets each request ("item", "swap", "release", "items", "remove") with the call that applies it.
+	forWorkers
+	// Counter is that of every scope. Its number is above those of the tokens that the tests make up.
+	Counter Counter
+	// Refusal, unless nil, is the response to every request for the counter.
+	Refusal error
+	// CounterReads counts the calls of ReadCounter.
+	CounterReads int
+
+	// Around, unless nil, gets each request ("item", "swap", "release", "items", "remove", "forget") with the call that applies it.
 	// Its error is the response.
 	Around func(ctx context.Context, op string, apply func()) error
 
 	mu      sync.Mutex
 	items   map[ItemKey]ItemAttributes
 	expires map[ItemKey]time.Time
+	events  map[string]Token
 }
 
-func NewMemTable() *MemTable {
-	return &MemTable{items: map[ItemKey]ItemAttributes{}, expires: map[ItemKey]time.Time{}}
+func NewMemTable(id IssuerID) *MemTable {
+	m := &MemTable{
+		Counter: Counter{Issuer: id, Number: 1 << 62, Shared: true},
+		items:   map[ItemKey]ItemAttributes{}, expires: map[ItemKey]time.Time{}, events: map[string]Token{},
+	}
+	*private.Field(m) = m
+	return m
 }
+
+// Of is Options.Issuer for a Guard that uses the table.
+func (m *MemTable) Of(context.Context, string) (Issuer, error) { return m, nil }
+
+func (m *MemTable) Issue(_ context.Context, scope string) (Token, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.Refusal != nil {
+		return Token{}, m.Refusal
+	}
+	m.Counter.Number++
+	return m.Counter.Token(scope, m.Counter.Number)
+}
+
+func (m *MemTable) IssueAfter(ctx context.Context, claim Record) (Token, error) {
+	return m.Issue(ctx, claim.Scope)
+}
+
+func (m *MemTable) IssueFor(ctx context.Context, scope, event string) (tok Token, err error) {
+	if m.events[event].IsZero() {
+		m.events[event], err = m.Issue(ctx, scope)
+	}
+	return m.events[event], err
+}
+
+func (m *MemTable) ForgetEvent(ctx context.Context, tok Token, event string) error {
+	return m.request(ctx, "forget", func() {
+		if m.events[event] == tok {
+			delete(m.events, event)
+		}
+	})
+}
+
+func (m *MemTable) ReadCounter(context.Context, string) (Counter, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.CounterReads++
+	if m.Refusal != nil {
+		return Counter{}, m.Refusal
+	}
+	return m.Counter, nil
+}
+
+func (*MemTable) ForURLScope(context.Context, Store, string) (Issuer, error) { return nil, nil }
+
+func (m *MemTable) LastIssued(context.Context, Record) (int64, error) { return m.Counter.Number, nil }
 
 func (m *MemTable) request(ctx context.Context, op string, apply func()) error {
 	locked := func() {

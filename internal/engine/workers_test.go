@@ -17,7 +17,7 @@ const unsettledWait = 165 + workersWait
 var denied = failing(engine.ErrDenied)
 
 func (e *workersFixture) make() error {
-	return errorOf(e.worker(engine.Options{}).MakeWorkers(e.Context(), workersScope, owningFolders("out/")))
+	return errorOf(e.worker(engine.Options{}).MakeWorkers(e.Context(), workersScope, sharingFolders("out/")))
 }
 
 // followedBy runs f between a request and its response.
@@ -31,7 +31,7 @@ func followedBy(f func()) intercept {
 
 func TestMakeWorkers(t *testing.T) {
 	withoutWorkers(t, func(e *workersFixture) {
-		o := owningFolders("out/")
+		o := sharingFolders("out/")
 		o.DryRun = true
 		f, err := e.g.MakeWorkers(e.Context(), workersScope, o)
 		e.is(err, nil)
@@ -39,7 +39,7 @@ func TestMakeWorkers(t *testing.T) {
 		e.sent("head")
 		e.holds(workersFenceKey, noObject)
 
-		f, err = e.g.MakeWorkers(e.Context(), workersScope, owningFolders("out/"))
+		f, err = e.g.MakeWorkers(e.Context(), workersScope, sharingFolders("out/"))
 		e.is(err, nil)
 		e.deeplyEqual([]any{f.Workers, f.Number, f.Quiet}, []any{true, int64(1), time.Time{}})
 		e.sentOf("change", 2)
@@ -119,14 +119,14 @@ func TestMakeWorkersRacesItsOwnScope(t *testing.T) {
 
 func TestRepairWorkers(t *testing.T) {
 	withWorkers(t, func(e *workersFixture) {
-		f, err := e.g.RepairWorkers(e.Context(), e.token(100), workersURL, true)
+		f, err := e.g.RepairWorkers(e.Context(), e.token(100), []string{workersURL}, true)
 		e.is(err, nil)
 		e.deeplyEqual(f.Number, int64(1))
 		e.sent("")
 
 		// The wait counts from when the first swap was applied.
 		e.next("change", arrivingAfter(20*time.Second), arrivingAfter(5*time.Second))
-		f, err = e.g.RepairWorkers(e.Context(), e.token(100), workersURL, false)
+		f, err = e.g.RepairWorkers(e.Context(), e.token(100), []string{workersURL}, false)
 		e.is(err, nil)
 		e.deeplyEqual([]any{f.Number, f.WaitsFor}, []any{int64(100), "its workers"})
 		e.fenceHas(100, 20+workersWait)
@@ -140,7 +140,7 @@ func TestRepairWorkers(t *testing.T) {
 		// The numbers of another counter can't be compared.
 		other, err := engine.NewToken(engine.IssuerID{2}, workersScope, 5)
 		e.is(err, nil)
-		e.is(errorOf(e.worker(engine.Options{Profile: lockingStore}).RepairWorkers(e.Context(), other, workersURL, false)), nil)
+		e.is(errorOf(e.worker(engine.Options{Profile: lockingStore}).RepairWorkers(e.Context(), other, []string{workersURL}, false)), nil)
 		e.fenceHas(5, 25+workersWait+600)
 		e.deeplyEqual(e.storedFence().Issuer, other.Issuer())
 	})
@@ -148,8 +148,8 @@ func TestRepairWorkers(t *testing.T) {
 
 func TestRepairAndEndCheckTheirArguments(t *testing.T) {
 	withWorkers(t, func(e *workersFixture) {
-		e.is(errorOf(e.g.RepairWorkers(e.Context(), e.token(100), "s3://mem/", false)), engine.ErrInvalid)
-		e.is(errorOf(e.g.EndWorkers(e.Context(), workersScope, jobIssuerID, "out/")), engine.ErrInvalid)
+		e.is(errorOf(e.g.RepairWorkers(e.Context(), e.token(100), []string{"s3://mem/"}, false)), engine.ErrInvalid)
+		e.is(errorOf(e.g.EndWorkers(e.Context(), memHome, workersScope, jobIssuerID, []string{"out/"})), engine.ErrInvalid)
 		e.next("read", denied, denied)
 		e.is(e.repair(100), engine.ErrDenied)
 		e.is(e.end(), engine.ErrDenied)
@@ -157,7 +157,7 @@ func TestRepairAndEndCheckTheirArguments(t *testing.T) {
 
 		// A scope that is leaving writes nowhere, so it may name a parent of its prefix.
 		e.store.Remove(workersFenceKey)
-		e.is(errorOf(e.g.EndWorkers(e.Context(), workersScope, jobIssuerID, "s3://mem/")), nil)
+		e.is(errorOf(e.g.EndWorkers(e.Context(), memHome, workersScope, jobIssuerID, []string{"s3://mem/"})), nil)
 	})
 }
 
@@ -197,7 +197,7 @@ func TestRepairIsInterrupted(t *testing.T) {
 func TestRepairRacesAnOverlap(t *testing.T) {
 	withWorkers(t, func(e *workersFixture) {
 		e.plantScope("job", 1, "out/a/")
-		e.is(errorOf(e.g.RepairWorkers(e.Context(), e.token(100), workersURL, true)), engine.ErrScopeMismatch)
+		e.is(errorOf(e.g.RepairWorkers(e.Context(), e.token(100), []string{workersURL}, true)), engine.ErrScopeMismatch)
 		e.is(e.repair(100), engine.ErrScopeMismatch)
 		e.sentOf("change", 0)
 		e.is(e.end(), nil) // leaving resolves an overlap
@@ -291,7 +291,7 @@ func TestEndWorkers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withWorkers(t, func(e *workersFixture) {
 				damage(e)
-				f, err := e.g.EndWorkers(e.Context(), workersScope, jobIssuerID, workersURL)
+				f, err := e.g.EndWorkers(e.Context(), memHome, workersScope, jobIssuerID, []string{workersURL})
 				e.is(err, nil)
 				e.deeplyEqual([]any{f.Issuer, f.Quiet}, []any{jobIssuerID, fakeDate(workersWait)})
 				e.sent("change change")

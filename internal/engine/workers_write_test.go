@@ -719,36 +719,12 @@ func TestWorkerRefusesBeforeAnyRequest(t *testing.T) {
 		put := func(g *engine.Guard, key string, o *engine.PutOptions) error {
 			return errorOf(g.Put(e.Context(), tok, key, engine.Bytes(nil), o))
 		}
-		err := put(e.guard(nil), outputKey, nil)
-		e.refusedWhole(err, engine.Refusal{
-			Reason: engine.ErrMalformedToken, URL: "scope " + workersScope, Detail: "can't be passed on", Err: errors.New("let the worker's job make the write"),
-		})
-		e.is(err, engine.ErrForWorkers)
-		e.says(put(e.g, outputKey, &engine.PutOptions{StrictETag: true}), "leave out the strict ETag rule")
+		e.says(put(e.guard(nil), outputKey, nil), "set Options.Issuer")
 		e.says(put(e.g, "/out/k", nil), "begins with a slash")
 		e.says(put(e.g, "out/k__XLDIR__", nil), "read as a slash")
 		e.is(put(e.worker(engine.Options{Root: "team"}), outputKey, nil), engine.ErrScopeMismatch)
 		unlimited := func(context.Context) (engine.Profile, error) { return engine.Profile{Pass: true}, nil }
 		e.is(put(e.worker(engine.Options{Profile: unlimited}), outputKey, nil), engine.ErrUnproven)
 		e.sent("")
-	})
-}
-
-func TestWorkerOnlyPutsAndDeletes(t *testing.T) {
-	withWorkers(t, func(e *workersFixture) {
-		e.writes(1, "A", engine.Created)
-		ctx := e.Context()
-		tok := e.token(2)
-		for name, err := range map[string]error{
-			"adopt": errorOf(e.g.Adopt(ctx, tok, outputKey, nil)),
-			"edit":  errorOf(e.g.Edit(ctx, tok, outputKey, func(context.Context, *engine.Editing) ([]byte, error) { return []byte("B"), nil }, nil)),
-			"parts": errorOf(e.g.NewParts(ctx, tok, outputKey, nil)),
-		} {
-			if !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), "takes only puts and deletes") {
-				t.Errorf("%s: %v", name, err)
-			}
-		}
-		e.is(e.g.Change(ctx, tok, outputKey, func(context.Context, engine.Limit) error { return nil }, nil), engine.ErrInvalid)
-		e.sentOf("item", 0)
 	})
 }

@@ -49,10 +49,8 @@ func (s *stepScript) observe(context.Context) (observation, error) { return s.di
 func (s *stepScript) wait(context.Context, verdict, observation) (observation, error) {
 	return s.did("wait")
 }
-func (s *stepScript) failed(context.Context, observation, error) bool                       { return false }
-func (s *stepScript) succeeded(context.Context, verdict, observation, PutResult, etagClass) {}
-func (s *stepScript) sentFactors(*write) etagFactors                                        { return etagFactors{} }
-func (s *stepScript) close(context.Context, *write)                                         {}
+func (s *stepScript) failed(error) bool             { return false }
+func (s *stepScript) close(context.Context, *write) {}
 
 func (s *stepScript) decide(context.Context, observation) (v verdict, err error) {
 	if len(s.verdicts) == 0 {
@@ -109,11 +107,11 @@ func TestStepsAroundTheUplink(t *testing.T) {
 // Only a body that is sent in one time-limited request takes a share of the send limiter.
 func TestWhichBodiesQueue(t *testing.T) {
 	for _, tt := range []struct {
-		size, want      int64
-		limited, dryRun bool
-	}{{6<<20 - 1, 6<<20 - 1, true, false}, {6 << 20, 0, true, false}, {1 << 20, 0, false, false}, {1 << 20, 0, true, true}} {
+		size, want int64
+		dryRun     bool
+	}{{6<<20 - 1, 6<<20 - 1, false}, {6 << 20, 0, false}, {1 << 20, 0, true}} {
 		w := &write{body: ReaderAt(nil, tt.size), opts: PutOptions{DryRun: tt.dryRun}}
-		if got := w.limitedBytes(verdict{permitted: tt.limited}); got != tt.want {
+		if got := w.limitedBytes(); got != tt.want {
 			t.Errorf("%+v: %d", tt, got)
 		}
 	}
@@ -135,50 +133,24 @@ func TestRecheckKeepsTheRefusalOfTheProtocol(t *testing.T) {
 	}
 }
 
-// No exclusive scope owns the guard's own objects, so their records fence them under any token.
-func TestOwnObjectsAreFencedByTheirRecords(t *testing.T) {
-	w := New(&answeringStore{}, nil).newWrite(partialToken(IssuerID{}, "", 0, "s3://here/"), OwnPrefix+"k", writeSpec{reserved: true}, Body{}, PutOptions{})
-	if _, shared := w.protocol.(*sharedWrite); !shared {
-		t.Errorf("the protocol is %T", w.protocol)
-	}
-}
-
-// An MD5 where a unique ETag was expected ends that belief. It says something about KMS only if KMS was involved.
-func TestMD5EndsTheBeliefInUniqueETags(t *testing.T) {
-	for _, tt := range []struct {
-		asked, answered string
-		kmsRepeats      bool
-	}{{"", "", false}, {"aws:kms", "", true}, {"", "aws:kms", true}} {
-		w, _ := writeOfX(writeSpec{}, PutOptions{})
-		w.sender = sentSender{as: etagFactors{sse: tt.asked}}
-		w.g.profile.known.Store(&Profile{UniqueETags: true})
-		w.done(t.Context(), verdict{action: create}, observation{}, PutResult{ETag: "9dd4e461268c8034f5c8564e155c67a6", SSE: tt.answered})
-		if got := w.g.etagFacts(); got != (etagFacts{kmsRepeats: tt.kmsRepeats}) {
-			t.Errorf("%+v: %+v", tt, got)
-		}
-	}
-}
-
 // A lost replacement needs its ETag back. A put waits for it unless its own ETag is known to differ.
 func TestWhatALostRequestCouldUndo(t *testing.T) {
 	replacement := attempt{effect: replaces, etag: `"0cc175b9c0f1b6a831c399e269772661"`} // of "a"
 	for name, tt := range map[string]struct {
-		lost           attempt
-		body           Body
-		stream, unique bool
-		want           bool
+		lost   attempt
+		body   Body
+		stream bool
+		want   bool
 	}{
-		"other bytes":       {lost: replacement, body: Bytes([]byte("b"))},
-		"the same bytes":    {lost: replacement, body: Bytes([]byte("a")), want: true},
-		"with unique ETags": {lost: replacement, body: Bytes([]byte("a")), unique: true},
-		"a stream":          {lost: replacement, stream: true, want: true},
-		"a body in parts":   {lost: replacement, body: ReaderAt(strings.NewReader(""), 6<<20), want: true},
-		"an unread body":    {lost: replacement, body: ReaderAt(failingSource{}, 1), want: true},
-		"a change of tags":  {lost: attempt{effect: alters}, body: Bytes([]byte("b")), want: true},
+		"other bytes":      {lost: replacement, body: Bytes([]byte("b"))},
+		"the same bytes":   {lost: replacement, body: Bytes([]byte("a")), want: true},
+		"a stream":         {lost: replacement, stream: true, want: true},
+		"a body in parts":  {lost: replacement, body: ReaderAt(strings.NewReader(""), 6<<20), want: true},
+		"an unread body":   {lost: replacement, body: ReaderAt(failingSource{}, 1), want: true},
+		"a change of tags": {lost: attempt{effect: alters}, body: Bytes([]byte("b")), want: true},
 	} {
 		w := begun(&answeringStore{}, nil)
 		w.body, w.spec.comparesBytes = tt.body, !tt.stream
-		w.g.profile.known.Store(&Profile{UniqueETags: tt.unique})
 		if got := w.undoneBy(t.Context(), tt.lost); got != tt.want {
 			t.Errorf("%s: %t", name, got)
 		}
@@ -194,7 +166,7 @@ func (failingSource) ReadAt([]byte, int64) (int, error) { return 0, io.ErrClosed
 func TestUnknownOutcomeWithoutAnOpenRequest(t *testing.T) {
 	w := &exclusiveWrite{write: begun(&answeringStore{}, nil), holder: &holder{permit: &permit{bounds: rules.StandardBounds()}}}
 	w.unansweredDeadAt = permitDate(165)
-	w.failed(t.Context(), observation{}, errDown)
+	w.failed(errDown)
 	if r := w.refusal(ErrOutcomeUnknown, nil, errDown); !r.SettledFrom.IsZero() {
 		t.Error(r)
 	}

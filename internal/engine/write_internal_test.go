@@ -58,8 +58,6 @@ func TestWriteNotBegun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	about := &Refusal{Reason: ErrStale, URL: "s3://here/another"}
-	refuses := func(Record) ([]byte, error) { return nil, about }
 	for name, tt := range map[string]struct {
 		tok  Token
 		kind writeSpec
@@ -70,7 +68,6 @@ func TestWriteNotBegun(t *testing.T) {
 	}{
 		"no token": {want: &Refusal{Reason: ErrMissingToken, Key: "k", URL: "s3://here/k", Cures: []Cure{{Kind: CureTakeToken}}}},
 		"no id":    {tok: tok, says: "put s3://here/k: " + io.ErrUnexpectedEOF.Error()},
-		"no bytes": {tok: tok, kind: writeSpec{bytes: refuses}, opts: PutOptions{WriteID: WriteID{1}}, want: about},
 		"no size":  {tok: tok, body: ReaderAt(strings.NewReader(""), -1), opts: PutOptions{WriteID: WriteID{1}}, says: "put s3://here/k: " + invalid("the body is -1 bytes; s3fence writes objects of at most 5497558138880").Error()},
 	} {
 		store, last := &answeringStore{}, &lastCompletion{}

@@ -6,8 +6,6 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
@@ -59,7 +57,7 @@ func TestObservationComparesBytes(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		s := &tampered{Store: mems3.New()}
-		s.Bucket.UniqueETags = tt.unique
+		s.UniqueETags = tt.unique
 		o := &engine.PutOptions{WriteID: recordOf(t, "5").WriteID, SSE: tt.sse}
 		g := newGuard(s)
 		if mustPut(t, g, 5, "k", tt.first, o); !tt.recalled {
@@ -94,57 +92,6 @@ func TestObservationComparesBytes(t *testing.T) {
 	}
 }
 
-// Only the very write that was seen to get a unique ETag is replaced without a limit.
-func TestObservationKnowsItsOwnETag(t *testing.T) {
-	for name, change := range map[string]func(*mems3.Store){
-		"unchanged":      func(*mems3.Store) {},
-		"another ETag":   func(m *mems3.Store) { m.Overwrite("k", "x", m.Newest("k").Metadata) },
-		"another record": func(m *mems3.Store) { m.SetMetadata("k", engine.RecordKey, recordOf(t, "2").String()) },
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			m := mems3.New()
-			g := limitedGuard(m)
-			mustPut(t, g, 1, "k", "one", kms)
-			change(m)
-			time.Sleep(2 * engine.H)
-			if mustPut(t, g, 3, "k", "three", nil); last(m).Limit().IsZero() != (name == "unchanged") {
-				t.Errorf("%s: %+v", name, last(m))
-			}
-		})
-	}
-}
-
-// A limit is dropped only if it may be why a write was refused, and only over an ETag that looks unique.
-func TestObservationKeepsItsLimit(t *testing.T) {
-	for cause, guardOf := range map[error]func(engine.Store) *engine.Guard{
-		engine.ErrRejected: limitedGuard,
-		engine.ErrDenied: func(s engine.Store) *engine.Guard { // it sends no limits
-			p := engine.Profile{Pass: true, TimeLimitedFailed: []string{"expiry"}}
-			return engine.New(s, &engine.Options{Profile: func(context.Context) (engine.Profile, error) { return p, nil }, RootStore: mems3.New()})
-		},
-	} {
-		m := mems3.New()
-		g := guardOf(m)
-		mustPut(t, guardOf(m), 1, "k", "one", kms)
-		m.Before = always("put", cause)
-		if res, err := g.Put(t.Context(), token(t, 2), "k", engine.Bytes(nil), kms); !errors.Is(err, cause) || res.Requests != 2 {
-			t.Errorf("%+v, %v", res, err)
-		}
-	}
-	s := unlimited{mems3.New(), engine.ErrDenied}
-	mustPut(t, limitedGuard(s), 1, "k", "one", kms)
-	heads := 0
-	s.Before = func(op, _ string) error {
-		if heads++; op == "head" && heads == 2 {
-			s.Overwrite("k", "plain", s.Newest("k").Metadata)
-		}
-		return nil
-	}
-	if _, err := limitedGuard(s).Put(t.Context(), token(t, 2), "k", engine.Bytes(nil), kms); !errors.Is(err, engine.ErrDenied) {
-		t.Errorf("over an MD5: %v", err)
-	}
-}
-
 func TestObservationNeedsAnETag(t *testing.T) {
 	s := &tampered{Store: mems3.New(), head: func(_ engine.HeadOptions, o *engine.Object) error { o.ETag = ""; return nil }}
 	mustPut(t, newGuard(s), 1, "k", "one", kms)
@@ -152,25 +99,18 @@ func TestObservationNeedsAnETag(t *testing.T) {
 	wantRefusal(t, err, engine.ErrStoreUnsafe)
 }
 
-// Only a claim takes an object for an exclusive fence.
+// A write does not take an object with a fence's metadata for a fence.
 func TestObservationOfACopiedFence(t *testing.T) {
 	m := mems3.New()
 	mustPut(t, newGuard(m), 1, "k", "one", &engine.PutOptions{Headers: engine.Headers{Metadata: map[string]string{"fence-exclusive": "1"}}})
 	mustPut(t, newGuard(m), 2, "k", "two", kms)
-	for n := range int64(2) {
-		if _, err := engine.New(m, nil).Claim(t.Context(), token(t, n+1), nil); err != nil {
-			t.Error(err)
-		}
-	}
 }
 
-// In an exclusive scope neither versions nor a memory say anything about a key.
+// In an exclusive scope versions say nothing about a key.
 func TestObservationInAnExclusiveScope(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.store.Bucket.Versioning = engine.VersioningOn
-		old := engine.Remembered{Record: engine.Record{Issuer: jobIssuerID, Scope: "job", Number: 9, Sequence: 1}}
-		memory := &mapMemory{m: map[string]engine.Remembered{"out/k": old}}
-		s := e.session(e.guard(&engine.Options{Memory: memory}), 1)
+		s := e.session(e.guard(nil), 1)
 		e.store.Before = always("list", engine.ErrDenied)
 		e.is(e.put(s, "out/k", "one"), nil)
 		e.is(e.delete(s, "out/k"), nil)
@@ -178,72 +118,8 @@ func TestObservationInAnExclusiveScope(t *testing.T) {
 		e.store.Overwrite("out/k", "plain", nil)
 		e.is(e.put(s, "out/k", "three"), nil)
 		e.is(e.put(s, "out/other", "one"), nil)
-		if len(memory.m) != 1 {
-			e.Errorf("remembered: %v", memory.m)
-		}
+
 	})
-}
-
-// The wait after an upload counts from the first read of the object as it is.
-func TestObservationStartsTheWaitAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m, large := mems3.New(), strings.Repeat("x", 6*mib)
-		mustPut(t, limitedGuard(m), 1, "k", "a", nil)
-		mustPut(t, limitedGuard(m), 2, "k", large, nil)
-		began := time.Now()
-		time.AfterFunc(engine.H/2, func() { mustPut(t, limitedGuard(m), 3, "k", large, nil) })
-		mustPut(t, limitedGuard(m), 4, "k", "b", &engine.PutOptions{Wait: func(engine.Waiting) {}})
-		if waited := time.Since(began); waited < engine.H*3/2 || waited > 2*engine.H {
-			t.Errorf("waited %s", waited)
-		}
-	})
-}
-
-// An upload without a fence record may have replaced anything until it was first seen, or seen again.
-func TestObservationOfAnUnfencedUpload(t *testing.T) {
-	for _, vanishes := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			s, lookups, began := &tampered{Store: mems3.New()}, 0, time.Now()
-			putFixedParts(t, s.Store, 1, []byte("x"))
-			s.SetMetadata("k", engine.RecordKey, "")
-			s.head = func(engine.HeadOptions, *engine.Object) error {
-				if lookups++; vanishes && lookups == 5 {
-					return engine.ErrNotFound
-				}
-				return nil
-			}
-			ctx, cancel := context.WithTimeout(t.Context(), 2*engine.H)
-			defer cancel()
-			_, err := limitedGuard(s).Put(ctx, token(t, 2), "k", engine.Bytes(nil), &engine.PutOptions{Adopt: true, Wait: func(engine.Waiting) {}})
-			if waited := time.Since(began); err != nil || waited < engine.H || waited > engine.H+time.Minute != vanishes {
-				t.Errorf("vanishes %v: waited %s, %v", vanishes, waited, err)
-			}
-		})
-	}
-}
-
-// After the limit is dropped, a denial that has another cause ends the write.
-func TestObservationDropsItsLimitOnce(t *testing.T) {
-	s, edits := unlimited{mems3.New(), engine.ErrDenied}, 0
-	mustPut(t, limitedGuard(s), 1, "k", "one", kms)
-	_, err := limitedGuard(s).Edit(t.Context(), token(t, 3), "k", func(context.Context, *engine.Editing) ([]byte, error) {
-		if edits++; edits > 1 {
-			return nil, []error{engine.ErrDenied, engine.ErrRejected}[min(edits-2, 1)]
-		}
-		mustPut(t, limitedGuard(s), 2, "k", "two", kms)
-		return nil, nil
-	}, &engine.EditOptions{PutOptions: *kms})
-	if !errors.Is(err, engine.ErrDenied) {
-		t.Errorf("after %d edits: %v", edits, err)
-	}
-}
-
-func TestObservationForgetsOnlyWhatItRemembers(t *testing.T) {
-	m, memory := mems3.New(), &mapMemory{m: map[string]engine.Remembered{}}
-	m.Before = always("put", engine.ErrDenied)
-	if _, err := remembering(m, memory).Put(t.Context(), token(t, 1), "k", engine.Bytes(nil), nil); err == nil || len(memory.m) > 0 {
-		t.Errorf("remembered %v, %v", memory.m, err)
-	}
 }
 
 // TestObjectHidden: a 404 for an existing object makes the guard create it, and If-None-Match
@@ -258,8 +134,8 @@ func TestObjectHidden(t *testing.T) {
 		s := mems3.New()
 		mustPut(t, newGuard(s), 5, "k", "held", kms)
 		n := 1
-		s.Before = hidden("head", &n)
-		res, err := newGuard(s).Put(t.Context(), token(t, c.number), "k", engine.Bytes([]byte("new")), kms)
+		hiding := &tampered{Store: s, head: func(engine.HeadOptions, *engine.Object) error { return hidden("head", &n)("head", "k") }}
+		res, err := newGuard(hiding).Put(t.Context(), token(t, c.number), "k", engine.Bytes([]byte("new")), kms)
 		if c.want == nil && (err != nil || res.Outcome != engine.Replaced) || c.want != nil && !errors.Is(err, c.want) {
 			t.Errorf("token %d: %+v, %v", c.number, res, err)
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"strings"
 	"testing"
 
@@ -30,8 +29,7 @@ func TestFailedWriteNamesItsCall(t *testing.T) {
 		_, err = g.Delete(e.Context(), tok, "out/k", nil)
 		failed(engine.OpDelete, "delete s3://mem/out/k: ", err)
 		failed(engine.OpChange, "change s3://mem/out/k: ", g.Change(e.Context(), tok, "out/k", nil, nil))
-		_, err = g.Claim(e.Context(), e.sharedToken(1), nil)
-		failed(engine.OpClaim, "claim scope many at s3://mem/.s3fence/scopes/many.json: ", err)
+
 	})
 }
 
@@ -47,33 +45,6 @@ func TestChangeNeedsAnExclusiveToken(t *testing.T) {
 	}
 }
 
-func TestTombstoneTakesTheOptionsOfItsDelete(t *testing.T) {
-	m := mems3.New()
-	m.Overwrite("k", "not fenced", nil)
-	res := mustDelete(t, newGuard(m), 1, "k", &engine.DeleteOptions{Adopt: true, SSE: "aws:kms", SSEKMSKeyID: "key"})
-	if got := m.Newest("k"); res.SSE != "aws:kms" || got.SSE != "aws:kms" || got.SSEKMSKeyID != "key" || got.ContentType != "application/json" {
-		t.Errorf("the result has %q, and the tombstone is %+v", res.SSE, got.Object)
-	}
-}
-
-// A listing must look at every object that has the size of some tombstone, and at no other.
-func TestSizesOfTheSmallestAndLargestTombstone(t *testing.T) {
-	size := func(scope string, number, sequence int64) int64 {
-		m := mems3.New()
-		tok, _ := engine.NewToken(testIssuer, scope, number)
-		if _, err := newGuard(m).Delete(t.Context(), tok, "k", &engine.DeleteOptions{Absent: true, Sequence: sequence}); err != nil {
-			t.Fatal(err)
-		}
-		return m.Newest("k").Size
-	}
-	least, most := size("a", 1, 1), size(strings.Repeat("a", engine.MaxScope), math.MaxInt64, engine.MaxSequence)
-	for n, want := range map[int64]bool{least - 1: false, least: true, most: true, most + 1: false} {
-		if engine.MayBeTombstone(n) != want {
-			t.Errorf("%d bytes: want %t, since tombstones have %d to %d", n, want, least, most)
-		}
-	}
-}
-
 func TestStaleWriteNamesTheNewerOwner(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.claimAs("ada", e.token(2))
@@ -82,19 +53,6 @@ func TestStaleWriteNamesTheNewerOwner(t *testing.T) {
 			t.Errorf("the owner is %v", r.Owner)
 		}
 	})
-}
-
-// An adoption puts a high number on old bytes. A refusal says so, whoever chose the write id.
-func TestRefusalSaysThatItMetAnAdoption(t *testing.T) {
-	for _, id := range []engine.WriteID{{}, testWriteID} {
-		m := mems3.New()
-		m.Overwrite("k", "old", nil)
-		mustAdopt(t, newGuard(m), 5, "k", &engine.AdoptOptions{WriteID: id})
-		_, err := newGuard(m).Put(t.Context(), token(t, 4), "k", engine.Bytes(nil), nil)
-		if !wantRefusal(t, err, engine.ErrStale).Adopted {
-			t.Errorf("write id %s: %v", id, err)
-		}
-	}
 }
 
 func TestRepeatedStreamIsCompared(t *testing.T) {
@@ -106,7 +64,11 @@ func TestRepeatedStreamIsCompared(t *testing.T) {
 			m := mems3.New()
 			body := strings.Repeat("x", tt.size)
 			put := func(text string) (engine.Result, error) {
-				return newGuard(m).PutStream(t.Context(), token(t, 1), "k", strings.NewReader(text), &engine.PutOptions{WriteID: testWriteID, ExpectAbsent: tt.expectAbsent})
+				g, tok := newGuard(m), token(t, 1)
+				if tt.expectAbsent {
+					g, tok = newOwner(m), ownerToken(t, 1)
+				}
+				return g.PutStream(t.Context(), tok, "k", strings.NewReader(text), &engine.PutOptions{WriteID: testWriteID, ExpectAbsent: tt.expectAbsent})
 			}
 			for _, want := range []engine.Outcome{engine.Created, engine.AlreadyApplied} {
 				if res, err := put(body); err != nil || res.Outcome != want || res.Bytes != int64(tt.size) {
@@ -137,7 +99,7 @@ func TestWriteWithoutAConditionIsRejected(t *testing.T) {
 	}
 }
 
-// A result has the size of what a delete has stored, or of what an adoption has found.
+// The result of a delete has no size, and that of an adoption has the size of what it has found.
 func TestResultHasTheSizeOfTheObject(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.guard(nil)
@@ -146,10 +108,8 @@ func TestResultHasTheSizeOfTheObject(t *testing.T) {
 		e.is(err, nil)
 		e.deeplyEqual(res.Bytes, int64(0))
 
-		mustPut(e.T, g, 5, "k", "five", nil)
-		res = mustAdopt(e.T, g, 6, "k", nil)
+		mustPut(e.T, newGuard(e.store), 5, "k", "five", nil)
+		res = mustAdopt(e.T, newOwner(e.store), 6, "k", nil)
 		e.deeplyEqual([]any{res.Outcome, res.Bytes}, []any{engine.AlreadyFenced, int64(len("five"))})
-		res = mustDelete(e.T, g, 6, "k", nil)
-		e.deeplyEqual(res.Bytes, e.store.Newest("k").Size)
 	})
 }
