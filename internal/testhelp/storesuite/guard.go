@@ -297,7 +297,7 @@ func (h Harness) guardedDelete(t *testing.T) {
 	for _, s := range stores {
 		c := h.share(t, s)
 		c.mustPut(3, "k", "same", nil)
-		if _, err := c.guard(s).Delete(t.Context(), c.token(5), "k", nil); err != nil {
+		if _, err := c.guard(c.store).Delete(t.Context(), c.token(5), "k", nil); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := c.put(4, "k", "same", &engine.PutOptions{ExpectAbsent: true}); engine.ReasonOf(err) != engine.ErrStale {
