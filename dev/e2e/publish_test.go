@@ -2,8 +2,8 @@ package e2e
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"os"
@@ -13,7 +13,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/internal/policy"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -182,7 +181,7 @@ func TestPublishFileChanges(t *testing.T) {
 	}
 }
 
-// A writer with only that role's permissions can publish, but can't remove garbage. The
+// A writer that may not delete can publish, but can't remove garbage. The
 // administrator can.
 func TestPublishGCDenied(t *testing.T) {
 	tier.Second(t)
@@ -190,17 +189,9 @@ func TestPublishGCDenied(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "publish-denied"
 	g := shareBucket(t, m, bucket)
-	docs, _, err := policy.Documents(policy.Config{
-		Bucket: bucket, Table: "s3fence", Scopes: []string{"nightly/report"}, Admins: []string{"arn:aws:iam::111122223333:role/admin"}, Dialect: policy.MinIO,
-	}, policy.Writer)
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, err := json.Marshal(docs[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	v := session(t, m, text)
+	v := session(t, m, fmt.Appendf(nil, `{"Version":"2012-10-17","Statement":[
+{"Effect":"Allow","Action":["s3:ListBucket"],"Resource":["arn:aws:s3:::%s"]},
+{"Effect":"Allow","Action":["s3:GetObject","s3:PutObject"],"Resource":["arn:aws:s3:::%[1]s/*"]}]}`, bucket))
 	writer := func(args ...string) *exec.Cmd {
 		cmd := program(t, m, args...)
 		cmd.Env = append(cmd.Env, "AWS_ACCESS_KEY_ID="+v.AccessKeyID, "AWS_SECRET_ACCESS_KEY="+v.SecretAccessKey, "AWS_SESSION_TOKEN="+v.SessionToken)
@@ -221,7 +212,7 @@ func TestPublishGCDenied(t *testing.T) {
 		t.Errorf("exited with %v", err)
 	}
 	const hint = "access denied (s3:DeleteObject is not allowed)"
-	if strings.Count(stderr.String(), hint) != 2 || strings.Count(stderr.String(), "leave deletes to the administrator") != 2 {
+	if strings.Count(stderr.String(), hint) != 2 {
 		t.Errorf("it said %s", &stderr)
 	}
 	for _, want := range []string{`"outcome":"failed","reason":"access-denied"`, `{"op":"publish-gc-summary",`, `"counts":{"failed":2},"bytes":0,`} {

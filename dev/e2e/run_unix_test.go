@@ -287,7 +287,7 @@ func TestRunStopped(t *testing.T) {
 	one.line("put 10")
 	one.send(syscall.SIGCONT)
 	one.end(10)
-	if s := one.stderr(); !strings.Contains(s, "stale token 1.2 for s3://demo/k: ") || !strings.Contains(s, "s3fence: lease lost: scope s, token 1: ") {
+	if s := one.stderr(); !strings.Contains(s, "stale token 1 for s3://demo/k: ") || !strings.Contains(s, "s3fence: lease lost: scope s, token 1: ") {
 		t.Errorf("it said:\n%s", s)
 	}
 	three := begin(t, nil, env, "cat", "s3://demo/k")

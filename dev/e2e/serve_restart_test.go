@@ -187,8 +187,6 @@ func TestServeBinding(t *testing.T) {
 		}
 		hasHint(t, `to start over`, r.logged())
 	}
-	tok := s3fenceSays(t, env, "token", "issue", "--scope", "s")
-	fails(env, 2, "must not write with token 2", "--token", tok, "--sequence-file", s.credentials+".seq", "--credentials-file", s.credentials, "s3://demo")
 	fails(jobEnv(t, "second"), 2, "was not claimed with it", s.args...)
 
 	s3fenceSays(t, env, "claim", "--scope", "second")
@@ -203,6 +201,8 @@ func TestServeBinding(t *testing.T) {
 	s.does("", "put", "s3://second/t/k", "anew")
 	s.stop(syscall.SIGTERM, 0)
 
+	tok := s3fenceSays(t, env, "token", "issue", "--scope", "s")
+	fails(env, 2, "must not write with token", "--token", tok, "--sequence-file", s.credentials+".seq", "--credentials-file", s.credentials, "s3://demo")
 	if err := os.Truncate(filepath.Join(s.credentials+".tokens", fmt.Sprintf("%.8x", sha256.Sum256([]byte("s")))), 9); err != nil {
 		t.Fatal(err)
 	}
@@ -214,7 +214,7 @@ func TestServeSeveralBuckets(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	for _, tt := range [][2]string{
-		{"--lease s3://one s3://two", "s3://two"},
+		{"s3://one s3://two", "s3://two"},
 		{"s3://one s3://two", "--lease s3://one s3://two"},
 		{"s3://two", "--lease s3://one s3://two"},
 	} {
@@ -252,7 +252,7 @@ func TestServeReadBucket(t *testing.T) {
 	env := jobEnv(t, "input", "output")
 	input := newSidecar(t, env, "--scope", "input", "s3://input")
 	input.does("", "put", "s3://input/k", "data")
-	input.refuses("--read-bucket", "get", "s3://output/k")
+	input.refuses("--read-bucket", "get", "s3://elsewhere/k")
 	input.stop(syscall.SIGTERM, 0)
 	s := newSidecar(t, env, "--scope", "output", "--read-bucket", "s3://input", "--read-bucket", "s3://output/", "s3://output")
 	s.does("data\nk 4\n", "get", "s3://input/k", "ls", "s3://input", "put", "s3://output/k", "result")

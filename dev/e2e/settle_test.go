@@ -149,8 +149,7 @@ func TestSettleUnknownOutcome(t *testing.T) {
 	}
 }
 
-// Rerunning the same command repeats a claim by s3fence run or a profile save by doctor,
-// because these commands take their own numbers.
+// Rerunning the same command repeats a profile save by doctor, because that takes its own number.
 func TestSettleByAnotherNumber(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -159,17 +158,11 @@ func TestSettleByAnotherNumber(t *testing.T) {
 	makeBuckets(t, m, bucket)
 	env := []string{"S3FENCE_LOCAL=", "S3FENCE_NO_PROOF=1", "S3FENCE_ISSUER=s3://" + bucket + "/counters", "AWS_ENDPOINT_URL_S3=" + m.URL,
 		"AWS_ACCESS_KEY_ID=" + m.AccessKey, "AWS_SECRET_ACCESS_KEY=" + m.SecretKey, "AWS_REGION=" + m.Region}
-	cmd := exec.CommandContext(t.Context(), exe(), "init", "--scope", "s", "--exclusive", "s3://"+bucket+"/out/")
-	cmd.Env = append(os.Environ(), env...)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
 	for _, tt := range []struct {
 		key  string
 		args []string
 		says string
 	}{
-		{engine.ScopeFenceKey("", "s"), []string{"run", "--scope", "s", "--root", "s3://" + bucket, "--", "echo", "it's", "run"}, "it's run\n"},
 		{engine.RootKey("", "profile.json"), []string{"doctor", "--quick", "--save", "s3://" + bucket}, "saved as "},
 	} {
 		t.Run(tt.args[0], func(t *testing.T) {
@@ -182,7 +175,7 @@ func TestSettleByAnotherNumber(t *testing.T) {
 			args := append([]string{tt.args[0], "--endpoint-url", p.URL()}, tt.args[1:]...)
 			stderr := cutShort(t, held, env, "", args...)
 			letArrive(t, p, held)
-			if exit, stdout, said := runHint(t, "run-again", withJob(stderr, `echo "it's" run`), "", env...); exit != 0 || !strings.Contains(stdout, tt.says) {
+			if exit, stdout, said := runHint(t, "run-again", stderr, "", env...); exit != 0 || !strings.Contains(stdout, tt.says) {
 				t.Errorf("exit code %d, %s%swant %s", exit, stdout, said, tt.says)
 			}
 		})

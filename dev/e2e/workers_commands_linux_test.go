@@ -101,12 +101,8 @@ func ownersOfWorkers(t *testing.T, url string) [][]string {
 		{"run", "--scope", url, "--take-over", "--", "true"},
 		{"serve", "--scope", url, "--listen", "127.0.0.1:0", "--credentials-file", filepath.Join(t.TempDir(), "credentials")},
 		{"sync", "--scope", url, "--delete", dir, url},
-		{"cp", "--scope", url, url + "k", url + "l"},
-		{"mv", "--scope", url, url + "k", url + "l"},
-		{"publish", "--scope", url, dir, url + "set"},
 		{"adopt", "--scope", url, url + "k"},
 		{"claim", "--scope", url},
-		{"token", "issue", "--scope", url},
 		{"lease", "break", "--yes", "--scope", url},
 		{"put", "--scope", url, "--number", "7", "-", url + "k"},
 	}
@@ -127,10 +123,10 @@ func TestOwnersAreRefusedAmongWorkers(t *testing.T) {
 			}
 		}
 		for _, args := range [][]string{
-			{"put", "-", p.file}, {"rm", p.file}, {"rm", "-r", p.scope}, {"cp", p.file, p.file + "2"}, {"claim", p.url}, {"run", "--", "true"},
+			{"claim", p.url}, {"run", "--", "true"},
 			{"serve", "--listen", "127.0.0.1:0", "--credentials-file", filepath.Join(t.TempDir(), "credentials")},
 		} {
-			p.run(t, 12, "the token is a worker's", slices.Insert(args, 1, "--token", token)...)
+			p.run(t, 14, "workers share its scope", slices.Insert(args, 1, "--token", token)...)
 		}
 	})
 }
@@ -145,25 +141,25 @@ func TestStatusOfWorkers(t *testing.T) {
 	}{
 		"lost fence": {
 			func(p pointerUser, _ string, _ tableItems) { p.remove(p.fenceKey()) },
-			"for workers(?s:.*)problem .*fence", "fence-lost", "fence", 1,
+			": shared(?s:.*)problem .*fence", "fence-lost", "fence", 1,
 		},
 		"lost pointer": {
 			func(p pointerUser, _ string, _ tableItems) { p.remove(p.pointerKey()) },
-			"for workers(?s:.*)problem .*no counter", "no-counter", "pointer", 0,
+			": shared(?s:.*)problem .*no counter", "no-counter", "pointer", 0,
 		},
 		"lost counter": {
 			func(p pointerUser, table string, _ tableItems) { p.dropTable(table); p.makeTable(table) },
-			"for workers(?s:.*)problem .*counter", "no-counter", "counter", 0,
+			": shared(?s:.*)problem .*counter", "no-counter", "counter", 0,
 		},
 		"restored counter": {
 			func(p pointerUser, table string, early tableItems) { p.restore(table, early) },
-			"for workers(?s:.*)problem .*rolled back", "above-counter", "rolled back", 1,
+			": shared(?s:.*)problem .*rolled back", "above-counter", "rolled back", 1,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			p, table := withWorkersScope(t)
-			p.run(t, 0, "for workers(?s:.*)nothing is wrong", "status", p.url)
+			p.run(t, 0, ": shared(?s:.*)nothing is wrong", "status", p.url)
 			early := p.backUp(table)
 			for range 3 {
 				p.do(0, "", "put", "")
@@ -287,7 +283,7 @@ func (c checkedClient) Do(r *http.Request) (*http.Response, error) {
 	return c.HTTPClient.Do(r)
 }
 
-// 0.17.0 knows no scopes for workers. It must change nothing in one, and still work beside it.
+// 0.17.0 knows no shared scopes with prefixes. It must change nothing in one, and still work beside it.
 func TestOlderReleaseAmongWorkers(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -305,6 +301,8 @@ func TestOlderReleaseAmongWorkers(t *testing.T) {
 	}
 	issuer := "dynamodb://" + table
 	for _, args := range append(ownersOfWorkers(t, p.scope), [][]string{
+		{"cp", "--scope", p.scope, p.file, p.file + "2"},
+		{"token", "issue", "--scope", p.scope},
 		{"put", "--scope", p.scope, "-", p.file},
 		{"put", "--scope", p.name(), "-", p.file},
 		{"put", "--token", token, "-", p.file},

@@ -28,7 +28,7 @@ func (p pointerUser) servesWorkers(table string) {
 	p.t.Helper()
 	p.pointsTo(p.name(), table)
 	p.do(0, "", "put", "")
-	p.do(0, `"kind":"workers".*"floor":1,`, "status --json", "")
+	p.do(0, `"kind":"shared".*"floor":1,`, "status --json", "")
 }
 
 func TestInitWorkersAgain(t *testing.T) {
@@ -53,14 +53,10 @@ func TestInitWorkersRefuses(t *testing.T) {
 	p, table := onSharedServers(t)
 	job := p.in("job/")
 	job.do(0, "", "put", "")
-	named := p.in("named/")
-	p.run(t, 0, "", "init", "--scope", p.bucket, "--issuer", "dynamodb://"+table)
-	p.run(t, 0, "", "put", "--scope", p.bucket, "--issuer", "dynamodb://"+table, "-", named.file)
 
-	named.refuses(14, "was written in scope "+p.bucket+".*leave that scope", initWorkers, table, table)
 	job.refuses(14, "it is a job's scope", initWorkers, table, table)
 	p.in("job/inner/").refuses(14, "hint: use a prefix that does not overlap", initWorkers, table, table)
-	p.refuses(2, "need a DynamoDB table", initWorkers+" --issuer "+p.url, "", table)
+	p.refuses(2, "bucket", initWorkers+" --issuer "+p.url+"counters", "", table)
 	for flags, says := range map[string]string{"--numbered": "numbered", "--number 1": "numbered", "--quick": "--quick", "--exclusive " + p.scope: "exclusive"} {
 		p.refuses(2, says, initWorkers+" "+flags, table, table)
 	}
@@ -82,9 +78,9 @@ func TestInitWorkersOverPlainObjects(t *testing.T) {
 	p.do(0, "will also replace and delete .* such as "+p.scope, initWorkers, table)
 	p.do(0, "replaced", "put", "")
 	p.run(t, 0, "deleted", "rm", "--scope", p.scope, p.scope+"gone")
-	p.run(t, 0, "out/old.* older than the workers' scope", "audit", p.scope)
+	p.run(t, 0, "out/old.* older than shared scope", "audit", p.scope)
 	p.write("out/new", "plain")
-	p.run(t, 1, "out/new.* after the workers' scope .* was created", "audit", p.scope)
+	p.run(t, 1, "out/new.* after shared scope .* was created", "audit", p.scope)
 }
 
 // One init --workers is paused before a step, while another command runs from start to end. The first to write the
@@ -117,7 +113,7 @@ func TestInitWorkersRaces(t *testing.T) {
 				p.putWith(0, p.countsIn(""))
 				return
 			}
-			p.do(map[string]int{"fence": 18, "floor": 14}[step], "workers", "token issue", "")
+			p.do(map[string]int{"fence": 18, "floor": 14}[step], "workers", "claim", "")
 			held.Release()
 			paused.end(0)
 			p.servesWorkers(table)
