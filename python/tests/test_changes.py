@@ -4,6 +4,7 @@ from types import SimpleNamespace
 from unittest import mock
 
 import pytest
+from conftest import command
 from events import batch, by_every_route, failed, from_sns, notification, on_bus, queued, read, scheduled, uploads
 from test_triggers import S3_TEST, reporting
 from test_worker_url import OUT, assert_python_terms

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from conftest import MINIO, command
-from events import read
+from events import read, uploads
 from test_docs import block
 from test_mirror import mirror, undeployed  # noqa: F401 (they are fixtures)
 from test_worker_url import add, assert_python_terms, listed
