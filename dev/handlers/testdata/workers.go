@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"log"
 
@@ -32,7 +33,7 @@ func startWorker(ctx context.Context, name string) {
 		lambda.Start(w.SQS(func(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
 			key := "latest/today.txt"
 			body := guard.Bytes([]byte("fixed " + m.Body))
-			// docs/reference/events.md prints Sequence:
+			_, err := job.Put(ctx, key, body, &guard.PutOptions{Sequence: 2})
 			return err
 		}))
 	case "eventbridge":
