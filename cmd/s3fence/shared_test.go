@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -88,10 +89,10 @@ func TestSharedScopeRefusesBeforeItTakesANumber(t *testing.T) {
 		token := l.issue(scope)
 		l.takesNoNumber(scope, func() {
 			for _, as := range []string{scope, token} {
-				for _, line := range []string{"sync" + as + dir + " " + sharedURL, "claim" + as, "adopt" + as + sharedURL + "a", "serve --attached --json" + as} {
+				for _, line := range []string{"sync" + as + dir + " " + sharedURL, "claim" + as, "adopt" + as + sharedURL + "a", "serve --credentials-file " + filepath.Join(l.TempDir(), "keys") + as} {
 					l.exits(14, line, "can have no owner")
 				}
-				for _, line := range []string{"put - s3://data/k", "put - s3://data/in", "put -r " + dir + " s3://data/", "mv " + sharedURL + "a s3://data/k", "publish " + dir + " s3://data/set"} {
+				for _, line := range []string{"put - s3://data/k", "put - s3://data/in", "put -r " + dir + " s3://data/other/", "mv " + sharedURL + "a s3://data/k", "publish " + dir + " s3://data/set"} {
 					l.exits(14, line+as, "owns only")
 				}
 			}
@@ -130,7 +131,7 @@ func TestUnconvertedScopeRefusesEveryWrite(t *testing.T) {
 		const convert = "s3fence init --workers --scope uploads"
 		for _, line := range []string{
 			"put - " + sharedURL + "a", "rm " + sharedURL + "a", "cp " + sharedURL + "a " + sharedURL + "b", "mv " + sharedURL + "a " + sharedURL + "b",
-			"publish " + dir + " " + sharedURL, "sync " + dir + " " + sharedURL, "adopt " + sharedURL + "a", "claim", "serve --attached --json",
+			"publish " + dir + " " + sharedURL, "sync " + dir + " " + sharedURL, "adopt " + sharedURL + "a", "claim", "serve --credentials-file " + filepath.Join(l.TempDir(), "keys"),
 		} {
 			l.exits(18, line+" --scope uploads", convert)
 			l.exits(18, line+" --token "+tok.String(), convert)
@@ -187,7 +188,7 @@ func TestSharedTokenOwnsNoExclusiveScope(t *testing.T) {
 		l.exits(0, "init --scope job --exclusive "+sharedURL)
 		tok, err := engine.NewToken(engine.IssuerID{1}, "job", 1)
 		l.must(err)
-		for _, line := range []string{"claim", "claim s3://data", "put - " + sharedURL + "a", "serve --attached --json"} {
+		for _, line := range []string{"claim", "claim s3://data", "put - " + sharedURL + "a", "serve --credentials-file " + filepath.Join(l.TempDir(), "keys")} {
 			l.exits(12, line+" --token "+tok.String(), "is exclusive")
 		}
 	})

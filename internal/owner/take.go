@@ -145,7 +145,8 @@ func (s *Scope) Owned(ctx context.Context, g *engine.Guard, url string) error {
 	if owns == nil {
 		return err
 	}
-	if s.ForWorkers() && !owned.Reaches(owns, url) { // unlike an owner, workers can't write the key that is a prefix without its slash
+	// Unlike an owner, workers can't write the key that is a prefix without its slash.
+	if s.ForWorkers() && (!owned.Reaches(owns, url) || slices.Contains(owns, url+"/")) {
 		return &engine.Refusal{
 			Reason: engine.ErrScopeMismatch, URL: url, Detail: "the workers' scope owns only " + strings.Join(owns, " and "),
 			Cures: []engine.Cure{{Kind: engine.CureCorrectKey}},
