@@ -1,12 +1,14 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/jobs"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -83,6 +85,7 @@ func TestWritesInASharedScope(t *testing.T) {
 }
 
 func TestSharedScopeRefusesBeforeItTakesANumber(t *testing.T) {
+	replaceDuring(t, &jobs.CatchSignals, context.WithCancel)
 	dir := uploadDir(t)
 	inSharedScopes(t, "owners, and other keys", func(l *scopeSimulation, scope string) {
 		l.exits(0, "put"+scope+"- "+sharedURL+"a")
@@ -121,6 +124,7 @@ func TestCommandsWaitForABlockedKey(t *testing.T) {
 }
 
 func TestUnconvertedScopeRefusesEveryWrite(t *testing.T) {
+	replaceDuring(t, &jobs.CatchSignals, context.WithCancel)
 	dir := uploadDir(t)
 	inHistory(t, "with the command", func(l *scopeSimulation) {
 		old := l.unconverted("uploads")
@@ -184,6 +188,7 @@ func TestWriteWithoutATokenIsToldItsSharedScope(t *testing.T) {
 }
 
 func TestSharedTokenOwnsNoExclusiveScope(t *testing.T) {
+	replaceDuring(t, &jobs.CatchSignals, context.WithCancel)
 	inHistory(t, "of the same name", func(l *scopeSimulation) {
 		l.exits(0, "init --scope job --exclusive "+sharedURL)
 		tok, err := engine.NewToken(engine.IssuerID{1}, "job", 1)
