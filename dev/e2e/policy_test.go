@@ -39,7 +39,7 @@ func TestEnforcedScripts(t *testing.T) {
 	var own [][]byte
 	env := map[string]string{}
 	for _, b := range buckets {
-		c := policy.Config{Bucket: b, Table: "enforced", Scopes: []string{"nightly"}, Admins: []string{admin}, Owned: []string{"s3://" + b + "/"}}
+		c := policy.Config{Bucket: b, Table: "enforced", Scopes: []string{"nightly"}, Admins: []string{admin}}
 		if b == "enforced" {
 			c.RootBucket, c.IssuerBucket, c.IssuerPrefix = b, counters, "team"
 		}
