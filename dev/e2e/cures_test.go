@@ -37,9 +37,9 @@ var wordings = sync.OnceValue(func() map[string][]wording {
 // and those in a gateway's error messages.
 func hintsOf(stderr, kind string) (found []string) {
 	before, after := wordings()["(before)"][0].pattern, wordings()["(after)"][0].pattern
-	waits, preview := wordings()["(waits)"][0].pattern, wordings()["(preview)"][0].pattern
+	preview := wordings()["(preview)"][0].pattern
 	for _, w := range wordings()[kind] {
-		re := regexp.MustCompile(`(?m)(?:^s3fence: hint|\. Hint): (?:` + before + ` ?)?` + w.pattern + `(?:` + after + `)?(?:` + waits + `)?(?:` + preview + `)?(?:, (?:run: )?(.*))?$`)
+		re := regexp.MustCompile(`(?m)(?:^s3fence: hint|\. Hint): (?:` + before + ` ?)?` + w.pattern + `(?:` + after + `)?(?:` + preview + `)?(?:, (?:run: )?(.*))?$`)
 		for _, m := range re.FindAllStringSubmatch(stderr, -1) {
 			found = append(found, m[1])
 		}

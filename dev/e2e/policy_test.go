@@ -2,8 +2,10 @@ package e2e
 
 import (
 	"encoding/json"
+	"errors"
 	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -54,8 +56,15 @@ func TestEnforcedScripts(t *testing.T) {
 		if docs, _, err = policy.Documents(c, policy.Writer); err != nil {
 			t.Fatal(err)
 		}
-		text, err := json.Marshal(docs[0]) // MinIO takes 2,048 characters
-		if err != nil {
+		// A session policy has at most 2,048 characters, so the proxy enforces the denials, with the bucket's policy.
+		var role struct {
+			Version   string
+			Statement []map[string]any
+		}
+		unread := json.Unmarshal(docs[0].JSON(), &role)
+		role.Statement = slices.DeleteFunc(role.Statement, func(s map[string]any) bool { return s["Effect"] == "Deny" })
+		text, err := json.Marshal(role)
+		if err := errors.Join(unread, err); err != nil {
 			t.Fatal(err)
 		}
 		v := session(t, m, text)
