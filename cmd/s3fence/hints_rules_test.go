@@ -41,3 +41,12 @@ func TestHintForAnotherIssuerCorrectsTheRoot(t *testing.T) {
 		l.exits(0, "put --scope job --root s3://data - s3://data/out/k")
 	})
 }
+
+func TestScopeThatHasWrittenIsNotOfferedAsNew(t *testing.T) {
+	inHistory(t, "without its counter and its fence", func(l *scopeSimulation) {
+		l.startJob()
+		l.wipe("table", "")
+		l.wipe("data", "")
+		l.omits(l.exits(18, "put --scope job - s3://data/out/day/b", "token reconcile"), "is new")
+	})
+}

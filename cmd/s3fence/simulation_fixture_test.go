@@ -407,7 +407,7 @@ func (l *scopeSimulation) follow(failed []string, stderr string, depth int) {
 		l.must(l.local.Remove(l.Context(), "data", "out/latest"))
 	case says("pass --scan"):
 		next = append(failed, "--scan", "s3://data", "--scan", "s3://more")
-	case says("PREFIX") && !l.exclusive && failed != nil && failed[0] == "token":
+	case says("prefixes as arguments") && !l.exclusive && failed != nil && failed[0] == "token":
 		next = append(failed, l.owns...)
 	case says("--exclusive URL") && failed != nil && failed[0] == "token" && !l.numbered:
 		next = append(failed, l.exclusiveFlags()...)
