@@ -196,17 +196,16 @@ func testOperations(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	fence := len(`{"s3fence_scope":1,"scope":"nightly/report","issuer":"0123456789abcdef","token":1,"sequence":1,"write_id":"0123456789abcdef0123456789abcdef"}` + "\n")
 	wantSpans(t, tel.said(),
 		"s3fence issue operation=issue scope=nightly/report outcome=issued requests=0 token=1",
-		fmt.Sprintf("s3fence claim operation=claim scope=nightly/report url=report.json outcome=claimed requests=2 token=1 sequence=1 bytes=%d", fence),
+		"s3fence claim operation=claim scope=nightly/report url=report.json outcome=claimed requests=0 token=1 sequence=1 bytes=0",
 		"s3fence put operation=put scope=nightly/report url=k outcome=created requests=2 token=1 sequence=1 bytes=5",
 		"s3fence issue operation=issue scope=nightly/report outcome=issued requests=0 token=2",
-		fmt.Sprintf("s3fence claim operation=claim scope=nightly/report url=report.json outcome=claimed requests=2 token=2 sequence=1 bytes=%d", fence),
+		"s3fence claim operation=claim scope=nightly/report url=report.json outcome=claimed requests=0 token=2 sequence=1 bytes=0",
 		"s3fence put operation=put scope=nightly/report url=k outcome=replaced requests=2 token=2 sequence=1 bytes=3",
-		"s3fence put operation=put scope=nightly/report url=k outcome=refused requests=1 reason=stale token=1 sequence=2 held.token=2",
+		"s3fence put operation=put scope=nightly/report url=k outcome=refused requests=0 reason=stale token=1 sequence=2 held.token=2",
 		"s3fence put operation=put scope=nightly/report url=k outcome=failed requests=1 reason=failed token=2 sequence=9 ERROR put s3://bucket/k: observe the object: the network is down",
-		"s3fence put operation=put scope=nightly/report url=k outcome=failed requests=0 reason=interrupted token=2 sequence=2 ERROR put s3://bucket/k: context canceled")
+		"s3fence put operation=put scope=nightly/report url=k outcome=failed requests=0 reason=interrupted token=2 sequence=2 ERROR put s3://bucket/k: observe the object: context canceled")
 
 	const operation, outcome, reason = "s3fence.operation=", ",s3fence.outcome=", ",s3fence.reason="
 	wantSeries(t, tel.counts(t, "s3fence.operations"), map[string]int64{
@@ -228,14 +227,14 @@ func testOperations(t *testing.T) {
 	})
 	wantSeries(t, tel.counts(t, "s3fence.operation.requests"), map[string]int64{
 		operation + "issue" + outcome + "issued":  0,
-		operation + "claim" + outcome + "claimed": 4,
+		operation + "claim" + outcome + "claimed": 0,
 		operation + "put" + outcome + "created":   2,
 		operation + "put" + outcome + "replaced":  2,
-		operation + "put" + outcome + "refused":   1,
+		operation + "put" + outcome + "refused":   0,
 		operation + "put" + outcome + "failed":    1,
 	})
 	wantSeries(t, tel.counts(t, "s3fence.written"), map[string]int64{
-		operation + "claim" + outcome + "claimed": int64(2 * fence),
+		operation + "claim" + outcome + "claimed": 0,
 		operation + "put" + outcome + "created":   5,
 		operation + "put" + outcome + "replaced":  3,
 	})
