@@ -242,9 +242,6 @@ func (s *Scope) overlaps() error {
 	return s.pastOverlap(&engine.Refusal{Reason: engine.ErrScopeMismatch, URL: s.URL, Detail: detail})
 }
 
-// HomeOf returns the root that has the fence f.
-func HomeOf(f *engine.ExclusiveScope) string { return f.Home() }
-
 // UseOptions configure [Use].
 type UseOptions struct {
 	// Numbered creates a new scope as a numbered scope, whose owners supply their own numbers.
