@@ -111,7 +111,7 @@ const lastArgumentOfAWS = `aws() { for last; do :; done; printf %s "$last"; }` +
 func (a *account) wantAllowed() {
 	a.t.Helper()
 	a.wantAllowedBy("convert",
-		a.shell("s3fence policy --role writer --scope convert"),
+		a.shell("s3fence policy --role writer --scope convert s3://bucket/out/"),
 		strings.ReplaceAll(example(a.t, eventsPage, `"s3:GetObject"`), ":::bucket", ":::"+a.bucket))
 }
 

@@ -147,5 +147,5 @@ func TestUpdateWithTheWritersRole(t *testing.T) {
 		f.succeeds(lambdaapi.Message(fmt.Sprint(n), body))
 	}
 	a.wantIn("seen.json", `"Seen":{"a":true,"b":true}`)
-	a.wantAllowedBy(a.bucket, strings.ReplaceAll(a.shell("s3fence policy --role writer "+a.namedScope()), "table/"+a.bucket, "table/s3fence"))
+	a.wantAllowedBy(a.bucket, strings.ReplaceAll(a.shell("s3fence policy --role writer "+a.namedScope()+" s3://bucket/"), "table/"+a.bucket, "table/s3fence"))
 }

@@ -41,7 +41,8 @@ func kindOf(q faultproxy.Request) string {
 
 // A warm process has these round trips and prices, or those in the reference's table, within a fifth. With -v, the test prints them.
 func TestPrices(t *testing.T) {
-	a := workersAccount(t)
+	a := newAccount(t)
+	a.shell("s3fence init --workers " + a.namedScope() + " s3://bucket/latest/")
 	slow := bubble.Client{Outside: bubble.Outside(t)}
 	now := time.Now()
 	var trips, dollars []float64
@@ -64,13 +65,13 @@ func TestPrices(t *testing.T) {
 		put := func(event string) {
 			job, err := w.Begin(ctx, "put "+event)
 			check(t, err)
-			_, err = job.Put(ctx, "today.txt", engine.Bytes([]byte(event)), nil)
+			_, err = job.Put(ctx, "latest/put.txt", engine.Bytes([]byte(event)), nil)
 			check(t, err)
 		}
 		update := func(event string) {
 			job, err := w.Begin(ctx, "update "+event)
 			check(t, err)
-			_, err = job.Update(ctx, "seen.json", func([]byte) ([]byte, error) { return []byte(event), nil }, nil)
+			_, err = job.Update(ctx, "latest/seen.json", func([]byte) ([]byte, error) { return []byte(event), nil }, nil)
 			check(t, err)
 		}
 		for _, way := range []struct {
@@ -192,8 +193,7 @@ func (a *account) priceOfPut(handler, key, first, second string) (trips, dollars
 // The first use of a file reads the fence of each named scope four times, and later uses do not read it.
 func TestNamedScopesRaiseThePriceOfANewFile(t *testing.T) {
 	t.Parallel()
-	a := newAccount(t).setUpConvert()
-	a.shell("s3fence init --scope reports --exclusive s3://bucket/reports/")
+	a := newAccount(t).setUp("s3fence init --scope reports --exclusive s3://bucket/reports/")
 	f := a.instance("thumbnail")
 	f.succeeds(changePhoto(a, "cold.jpg", 1))
 	for use, want := range []int{4, 0} {

@@ -112,6 +112,20 @@ func TestGoAndPythonShareAScope(t *testing.T) {
 	}
 }
 
+// A scope whose counter is in its bucket needs no DynamoDB, and records no events.
+func TestPythonWithItemsInTheBucket(t *testing.T) {
+	t.Parallel()
+	a := newAccount(t).setUp("s3fence init --workers --scope s3://bucket/out/ --issuer s3://bucket")
+	e := a.upload("in/a", "one")
+	a.instance("worker_converter.handler").succeeds(e)
+	a.instance("guide converter").succeeds(a.upload("in/b", "two"))
+	a.instance("worker_moved.handler").raises(e, "keeps its counter in a bucket")
+	a.wantOutput("two uploads", map[string]string{"out/a": "ONE", "out/b": "TWO"})
+	if sent := a.tables.Requests(); len(sent) > 0 {
+		t.Errorf("the functions have sent %d requests to DynamoDB", len(sent))
+	}
+}
+
 func TestShortNamedConverter(t *testing.T) {
 	t.Parallel()
 	a := newAccount(t).setUpConvert()
@@ -148,7 +162,7 @@ func TestPythonHints(t *testing.T) {
 	if !regexp.MustCompile(`\A.*\n.*s3fence init.*\n.*S3FENCE_ISSUER`).MatchString(noCounter) {
 		t.Error("the first hint must create the scope")
 	}
-	paste(strings.Replace(noCounter, "PREFIX...", "s3://bucket/out/", 1), `s3fence init .*`)
+	paste(strings.Replace(noCounter, "/PREFIX", "/out/", 1), `s3fence init .*`)
 	f.succeeds(e)
 
 	for _, rule := range []string{"HEAD prefix=out/ times=all status=403", "PUT prefix=out/ times=all status=403"} {

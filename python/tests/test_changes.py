@@ -158,12 +158,8 @@ def test_invalid_inputs_fail_every_invocation(url_worker, inputs, want):
             url_worker.s3_changes(inputs)(print)(event, None)
 
 
-@pytest.mark.parametrize("issuer", [[], ["--issuer", "s3://bucket"]])
-def test_named_scope_with_two_prefixes(issuer, monkeypatch):
-    command("init", "--workers", "--scope", "convert", *issuer, "s3://bucket/out/", "s3://bucket/more/")
-    if issuer:
-        monkeypatch.setenv("S3FENCE_ISSUER", issuer[1])
-    worker = s3fence.Worker("s3://bucket", scope="convert")
+def test_named_scope_with_two_prefixes(worker):
+    command("init", "--workers", "--scope", "convert", "s3://bucket/out/", "s3://bucket/more/")
 
     def handle(job, _, key):
         job.put("out/k", key.encode())

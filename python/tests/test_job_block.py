@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from conftest import MINIO, command
-from events import read, uploads
+from events import read
 from test_docs import block
 from test_mirror import mirror, undeployed  # noqa: F401 (they are fixtures)
 from test_worker_url import add, assert_python_terms, listed
@@ -86,21 +86,6 @@ def test_named_worker(worker):
         with worker.job() as newer:
             assert newer.delete("k") == "deleted"
         assert older.put("k", b"older") == "superseded"
-
-
-def test_items_in_the_bucket(bucket, monkeypatch):
-    url = f"s3://{bucket}/out/"
-    command("init", "--workers", "--scope", url, "--issuer", f"s3://{bucket}")
-    with socket.socket() as closed:
-        closed.bind(("127.0.0.1", 0))  # it refuses connections
-        monkeypatch.setenv("AWS_ENDPOINT_URL_DYNAMODB", f"http://127.0.0.1:{closed.getsockname()[1]}")
-        worker = s3fence.Worker(url)
-        with worker.job() as older:
-            with worker.job() as newer:
-                assert newer.delete("out/k") == "deleted"
-            assert older.put("out/k", b"older") == "superseded"
-        with pytest.raises(s3fence.Error, match="keeps its counter in a bucket"):
-            worker.s3(print)(uploads("in/a"), None)
 
 
 def test_mistakes(url_worker):

@@ -60,17 +60,6 @@ def test_take_over_of_a_free_url() -> None:
         assert owner.number == "1"
 
 
-def test_take_over_under_another_root(monkeypatch: pytest.MonkeyPatch) -> None:
-    command("init", "--scope", "s")
-    with pytest.raises(s3fence.Stale), s3fence.guard("s", URL, options=["--root=s3://bucket/team"]) as old:
-        with pytest.raises(s3fence.Error, match="set S3FENCE_ROOT"), s3fence.guard("s", URL, take_over=True):
-            pytest.fail("the holder is not fenced")
-        monkeypatch.setenv("S3FENCE_ROOT", "s3://bucket/team")
-        with s3fence.guard("s", URL, take_over=True) as new:
-            new.client().put_object(Bucket="bucket", Key="reports/k", Body=b"newer")
-        old.client().put_object(Bucket="bucket", Key="reports/k", Body=b"late")
-
-
 @pytest.mark.parametrize("other", [{"number": 1}, {"token": "x1:"}, {"lease": False}])
 def test_take_over_without_a_lease(other: dict[str, Any]) -> None:
     with pytest.raises(ValueError, match="take_over takes the lease"):

@@ -11,6 +11,13 @@ import s3fence
 JOB = "s3://bucket/job/"
 
 
+@pytest.fixture
+def worker(worker):
+    """The named worker, whose scope leaves room for the job's."""
+    command("init", "--workers", "--scope", "convert", "s3://bucket/out/")
+    return worker
+
+
 def write(job, event):
     job.put("out/state", event["id"].encode())
 

@@ -58,7 +58,7 @@ def test_bodies_and_headers(worker, tmp_path, monkeypatch):
         assert read('ü "\n') == want
     headers = {"content_type": "image/png", "content_encoding": "br", "cache_control": "no-store"}
     put(worker, 1, "png", b"", metadata={"Author": "ada", "fence-token": "of the input"}, **headers)
-    with s3fence.guard("reader", "s3://bucket/") as owner:
+    with s3fence.guard("s3://other/reader/") as owner:
         head = owner.client().head_object(Bucket="bucket", Key="png")
     assert [head["ContentType"], head["ContentEncoding"], head["CacheControl"]] == list(headers.values())
     assert head["Metadata"] == {"author": "ada", "fence-position": mock.ANY}

@@ -99,7 +99,7 @@ def test_handled_refusals(site: Site) -> None:
     with Site().guard() as owner:  # a later write of the key makes up for a refusal
         at = {"Bucket": site.bucket, "Key": f"{owner.scope}/k"}
         with pytest.raises(ClientError, match="NotImplemented"):
-            owner.client().put_object(**at, Body=b"", ACL="public-read")
+            owner.client().put_object(**at, Body=b"", WriteOffsetBytes=0)
         owner.client().put_object(**at, Body=b"")
 
 
@@ -172,7 +172,7 @@ def test_arguments(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("HOME", str(tmp_path / "home"))
     monkeypatch.chdir(tmp_path)
     for wait in (timedelta(minutes=10), timedelta.max, float("inf")):
-        with s3fence.guard("s3://bucket/", local="~/x", wait=wait) as owner:
+        with s3fence.guard("s3://bucket/s/", local="~/x", wait=wait) as owner:
             assert "--wait=600.000000s" in owner._serve._process.args or wait != timedelta(minutes=10)
     assert os.listdir(tmp_path) == ["home"]
     assert os.listdir(tmp_path / "home") == ["x"]
@@ -202,7 +202,7 @@ def test_credentials_stay_private(site: Site, caplog: pytest.LogCaptureFixture) 
     ("scope", "urls", "options", "kind", "message"),
     [
         ("", [], {}, s3fence.Error, "scope is empty"),
-        ("shared", [], {}, s3fence.Error, "which bucket"),
+        ("unknown", [], {}, s3fence.Error, "init --scope unknown --exclusive"),
         ("s", ["--help"], {}, s3fence.Error, "--help"),
         ("s", [], {"token": "nonsense"}, s3fence.Error, "malformed"),
         ("s", [], {"token": ""}, s3fence.Error, "token"),
