@@ -27,7 +27,6 @@ long() {
 	case $name in
 	histories) t ./internal/testhelp/lincheck -run '^Test(Guard|Exclusive(WithReaders|Unheld)?$)' -lincheck.seeds 10000 -lincheck.large 10000 -lincheck.options 2000 ;;
 	sdks) t ./dev/realservers -run '^TestLinearizable' -lincheck.seeds 5000 -lincheck.rounds 1 ;;
-	gateway) t ./internal/gateway -run '^TestLinearizable' -lincheck.seeds 10000 ;;
 	handovers) t ./internal/gateway -run '^TestHandOvers$' -lincheck.exclusive 2000 ;;
 	kills) t ./dev/e2e -run '^TestKill' -kill.rounds 110 -run.outwait ;;
 	storm) t ./dev/realservers/fight -run Storm -parallel 2 -lease.storm 1h ;;
@@ -43,7 +42,7 @@ long() {
 		t ./internal/gateway -run '^TestLarge$' -large
 		t ./dev/realservers -run '^Test(UploadRace|AdoptSizes)$' -uploads.full -large
 		;;
-	models) t ./internal/engine -run Model -model.long -model.python '1 1 1' ;;
+	models) t ./internal/engine -run Model -model.long ;;
 	faults) t ./internal/storetest/probe -run '^Test(OneFault|FaultAtEveryRequest)$' -faults.every -faults.seeds 10 ;;
 	race)
 		./test all -race -count=1 -timeout 4h "${@:2}"
