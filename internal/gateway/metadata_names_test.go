@@ -25,8 +25,7 @@ func TestMetadataNamesThatHTTPAllows(t *testing.T) {
 		}
 		// The gateway still finds tombstones, although MinIO's listing with metadata is now malformed XML.
 		w.bury(t, "gone")
-		o = w.reader(t)
-		if status, body := o.ask(t, http.MethodGet, "?list-type=2", ""); status != http.StatusOK || strings.Count(body, "<Key>") != 3 {
+		if status, body := w.reader(t).ask(t, http.MethodGet, "?list-type=2", ""); status != http.StatusOK || strings.Count(body, "<Key>") != 3 {
 			t.Errorf("the listing: %d %s", status, body)
 		}
 		// Only a query can carry a name that no header can.

@@ -222,6 +222,7 @@ func TestAbortOfAnUploadThatStillLands(t *testing.T) {
 			parts := &types.CompletedMultipartUpload{Parts: []types.CompletedPart{up.part(1, strings.Repeat("x", c.size))}}
 
 			held := network.Hold(c.commit)
+			defer network.Hold(faultproxy.Rule{Method: http.MethodDelete, Key: "k", Query: "uploadId"}).Release() // the Guard's abort of the copy
 			ctx, giveUp := context.WithCancel(t.Context())
 			go func() {
 				<-held.Reached()
