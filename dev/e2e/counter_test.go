@@ -99,7 +99,16 @@ func counterIn(ts *testscript.TestScript) func(ctx context.Context, scope, name,
 		if name == "number" {
 			v = &types.AttributeValueMemberN{Value: value}
 		}
-		_, err := c.UpdateItem(ctx, &dynamodb.UpdateItemInput{
+		item, err := c.GetItem(ctx, &dynamodb.GetItemInput{TableName: &table, Key: key, ConsistentRead: aws.Bool(true)})
+		if err != nil {
+			return err
+		}
+		for attribute := range item.Item { // a counter with a home has other names for its number and its issuer id
+			if strings.HasSuffix(attribute, "_"+name) && name != "table_id" {
+				name = attribute
+			}
+		}
+		_, err = c.UpdateItem(ctx, &dynamodb.UpdateItemInput{
 			TableName: &table, Key: key, UpdateExpression: aws.String("SET #n = :v"),
 			ConditionExpression:      aws.String("attribute_exists(#n)"),
 			ExpressionAttributeNames: map[string]string{"#n": name}, ExpressionAttributeValues: map[string]types.AttributeValue{":v": v},

@@ -53,7 +53,6 @@ func runScripts(t *testing.T, dir string, env map[string]string) {
 func scriptParams(env map[string]string) testscript.Params {
 	watchSources()
 	return testscript.Params{
-		ContinueOnError:     os.Getenv("E2E_ALL") != "",
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Setup: func(e *testscript.Env) error {

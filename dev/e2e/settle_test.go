@@ -73,6 +73,7 @@ func TestSettleUnknownOutcome(t *testing.T) {
 	} {
 		for _, arrives := range []string{"before", "after"} {
 			t.Run(tt.name+"/"+arrives, func(t *testing.T) {
+				t.Parallel()
 				prefix := tt.name + " " + arrives + "/"
 				key := prefix + tt.key
 				bucket := shared
@@ -209,6 +210,7 @@ func TestSettleUnderTakenToken(t *testing.T) {
 		}, "already applied"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
 			bucket := serverstest.Name(t) // in which no earlier case makes this one wait
 			makeBuckets(t, m, bucket)
 			g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
@@ -262,6 +264,7 @@ func TestSettleInterruptedSync(t *testing.T) {
 		for _, arrives := range []string{"before", "after"} {
 			name := key + "-" + arrives
 			t.Run(name, func(t *testing.T) {
+				t.Parallel()
 				p, err := faultproxy.New(m.URL)
 				if err != nil {
 					t.Fatal(err)
