@@ -74,7 +74,7 @@
 // # Guarantees
 //
 // Once a key has been written or deleted with number N, no write with a lower number is ever applied to it, despite
-// pauses, retries, restarts, duplicated requests and lost responses. This holds as long as every
+// pauses, retries, restarts, delayed requests and lost responses. This holds as long as every
 // writer goes through s3fence and the store honours conditional writes. In a shared scope, the writes
 // of one number are ordered in the same way by their sequence. In an exclusive scope, no write of a
 // previous owner is applied to any key once the new owner's wait is over.

@@ -124,7 +124,7 @@ func (g *Guard) copyFrom(ctx context.Context, tok Token, key string, src copyOri
 	}
 	defer r.Close()
 	if src.object.Size >= rules.MinRandomPartsSize {
-		body := sized{Reader: &exactReader{r: r, size: src.object.Size}, size: src.object.Size}
+		body := ownStream{Reader: &exactReader{r: r, size: src.object.Size}}
 		return g.putStream(ctx, tok, key, k, body, o.PutOptions)
 	}
 	b, err := io.ReadAll(io.LimitReader(r, rules.MinRandomPartsSize))

@@ -58,7 +58,6 @@ const (
 	bugEqualPasses           // a fence equal to the one held is taken for a higher one
 	bug412Failed             // 412 is a failure, without a read of the object
 	bug412Success            // 412 is success, without a read of the object
-	bugFreshID               // each attempt of one write has a write id of its own
 	bugUnknownFails          // an unknown outcome is reported as a failure
 	bugTornHead              // HEAD may give the ETag of the object and the record of the one before
 )
@@ -75,8 +74,8 @@ const (
 
 // A modelRequest is a PUT in flight.
 type modelRequest struct {
-	call, attempt uint8
-	etag          uint8 // If-Match, or 0 for If-None-Match: *
+	call uint8
+	etag uint8 // If-Match, or 0 for If-None-Match: *
 }
 
 type modelOp struct {
@@ -99,9 +98,9 @@ const (
 )
 
 type modelAnswer struct {
-	kind          modelAnswerKind
-	call, attempt uint8 // of ansSeen: whose object it is, plus 1; 0 is none
-	etag          uint8
+	kind modelAnswerKind
+	call uint8 // of ansSeen: whose object it is, plus 1; 0 is none
+	etag uint8
 }
 
 type modelToldKind byte
@@ -212,7 +211,6 @@ type modelStore struct {
 	asks     int
 	w        *write
 	cancel   context.CancelFunc
-	attempt  uint8
 	sent     modelRequest
 	answered modelAnswerKind
 }
@@ -225,14 +223,14 @@ func (s *modelStore) play(call int, skip bool) (told modelTold, ended bool) {
 	c := s.cfg.writes[call]
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	s.call, s.asks, s.cancel, s.attempt, s.sent, s.answered = call, 0, cancel, 0, modelRequest{}, 0
+	s.call, s.asks, s.cancel, s.sent, s.answered = call, 0, cancel, modelRequest{}, 0
 
 	o := PutOptions{Sequence: c.sequence, CreateOnly: c.createOnly}
 	if c.kms {
 		o.SSE = "aws:kms"
 	}
 	s.w = s.g.newWrite(partialToken(IssuerID{1}, modelScopeName, c.number, ""), "key", putSpec(o), Bytes([]byte{c.content}), o)
-	s.w.res.Record = s.cfg.record(call, 0)
+	s.w.res.Record = s.cfg.record(call)
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
@@ -303,7 +301,7 @@ func (s *modelStore) Head(ctx context.Context, _ string, _ HeadOptions) (Object,
 	case a.call == 0:
 		return Object{Date: permitDate(0)}, ErrNotFound
 	}
-	r := s.cfg.record(int(a.call)-1, a.attempt)
+	r := s.cfg.record(int(a.call) - 1)
 	if mine := s.w.res.Record; s.cfg.bug == bugEqualPasses && r.Fence() == mine.Fence() && r.WriteID != mine.WriteID {
 		r.Number-- // to decide, that is the same as <= instead of <
 	}
@@ -315,16 +313,12 @@ func (s *modelStore) Put(_ context.Context, _ string, req PutRequest) (PutResult
 	if _, err := io.Copy(io.Discard, req.Body.Reader()); err != nil {
 		return PutResult{}, err
 	}
-	s.sent = modelRequest{call: uint8(s.call), attempt: s.attempt}
+	s.sent = modelRequest{call: uint8(s.call)}
 	if !req.Condition.Absent() {
 		s.sent.etag = modelETagID(req.Condition.ETag())
 	}
 	a := s.ask(modelOp{kind: opPut, call: uint8(s.call), req: s.sent})
 	s.answered = a.kind
-	if s.cfg.bug == bugFreshID && a.kind != ansOK {
-		s.attempt++
-		s.w.res.Record = s.cfg.record(s.call, s.attempt)
-	}
 	switch a.kind {
 	case ansOK:
 		return PutResult{ETag: modelETag(a.etag)}, nil
@@ -369,11 +363,11 @@ func (cfg *modelConfig) etagOf(call int, landing uint8) uint8 {
 	return c.content
 }
 
-func (cfg *modelConfig) record(call int, attempt uint8) Record {
+func (cfg *modelConfig) record(call int) Record {
 	c := cfg.writes[call]
 	return Record{
 		Issuer: IssuerID{1}, Scope: modelScopeName, Number: c.number, Sequence: c.sequence,
-		WriteID: WriteID{c.id, attempt}, State: Live,
+		WriteID: WriteID{c.id}, State: Live,
 	}
 
 }
@@ -395,7 +389,7 @@ type modelState struct {
 }
 
 type modelObject struct {
-	call, attempt, etag uint8 // call plus 1
+	call, etag uint8 // call plus 1
 }
 
 type modelProcState struct {
@@ -613,7 +607,7 @@ func (x *modelExplorer) expand(s modelState) {
 }
 
 func seen(o modelObject) modelAnswer {
-	return modelAnswer{kind: ansSeen, call: o.call, attempt: o.attempt, etag: o.etag}
+	return modelAnswer{kind: ansSeen, call: o.call, etag: o.etag}
 }
 
 // under adds an abandoned request that is still in flight.
@@ -662,7 +656,7 @@ func (x *modelExplorer) land(s modelState, req modelRequest) (after modelState, 
 	if x.cfg.bug == bugTornHead {
 		s.before = s.obj
 	}
-	s.obj = modelObject{req.call + 1, req.attempt, x.cfg.etagOf(int(req.call), s.landed[req.call])}
+	s.obj = modelObject{req.call + 1, x.cfg.etagOf(int(req.call), s.landed[req.call])}
 	s.landed[req.call]++
 	return s, true, bad
 }
@@ -824,7 +818,7 @@ func (x *modelExplorer) exchange(after *modelState, op modelOp, a modelAnswer) s
 	case op.kind == opHead && a.kind == ansFailed:
 		return who + " looks: 500"
 	case op.kind == opHead:
-		return who + " looks: " + x.object(modelObject{a.call, a.attempt, a.etag})
+		return who + " looks: " + x.object(modelObject{a.call, a.etag})
 	case a.kind == ansOK:
 		return who + ": " + x.landing(op.req, *after)
 	}
@@ -978,7 +972,7 @@ func modelConfigs(level int) map[string][]modelConfig {
 		for set := range 8 {
 			add("some writers with KMS", modelConfig{writes: modelWriters(c, kms(set)), lost: pick(1, 1, 2), copies: pick(1, 1, 2), errors: pick(0, 1, 1), cancels: pick(0, 0, 1)})
 			add("create only", modelConfig{
-				writes: modelWriters(c, func(i int, w *modelWrite) { w.createOnly = set>>i&1 != 0 }), uniqueETags: true, lost: 1, copies: 1,
+				writes: modelWriters(c, func(i int, w *modelWrite) { w.createOnly = set>>i&1 != 0 }), uniqueETags: true, lost: 1, copies: 1, errors: 1,
 			})
 		}
 	}
@@ -1090,9 +1084,6 @@ func TestModelFindsPlantedMistakes(t *testing.T) {
 		},
 		"412 is success": {
 			modelConfig{bug: bug412Success, uniqueETags: true, writes: three}, badSuccess,
-		},
-		"a fresh write id for each attempt": {
-			modelConfig{bug: bugFreshID, uniqueETags: true, writes: three, lost: 1}, badRefused,
 		},
 		"unknown is reported as failed": {
 			modelConfig{bug: bugUnknownFails, uniqueETags: true, writes: three, cancels: 1}, badRefused,

@@ -16,23 +16,11 @@ type stream struct {
 	read  int64
 }
 
-// size returns the stream's length, or -1 if it is unknown.
-func (s *stream) size() int64 {
-	if r, ok := s.r.(interface{ Size() int64 }); ok {
-		return r.Size()
-	}
-	return -1
-}
-
-// sized is a stream of known length that the Guard itself has opened.
-type sized struct {
+// An ownStream is a stream that the Guard itself has opened.
+type ownStream struct {
 	borrow.Managed
 	io.Reader
-	size int64
 }
-
-// Size returns the length.
-func (s sized) Size() int64 { return s.size }
 
 // An exactReader fails unless r has exactly size bytes.
 type exactReader struct {

@@ -85,6 +85,7 @@ func (g *Guard) openFound(found foundScope, as string) (*SharedScope, error) {
 	if previous := g.openedShared(f.Scope); previous != nil {
 		if r := previous.rollback.Load(); r != nil && r.floor == f.Number { // the scope was not repaired since
 			s.rollback.Store(r)
+			s.refused.Store(true) // so that the next call looks for a repair
 		}
 	}
 	g.shared.Store(f.Scope, s)

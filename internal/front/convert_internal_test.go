@@ -45,7 +45,7 @@ func keepsFields[From, To any](t *testing.T, convert func(From) To) {
 // fill gives v a value other than zero.
 func fill(v reflect.Value) {
 	token, _ := guard.NewToken(guard.IssuerID{1}, "scope", 1)
-	for _, known := range []any{token, Seal(mems3.New()), Profile(noProfile), nopObserver{}, guard.ErrStale, time.Unix(1, 0)} {
+	for _, known := range []any{token, Seal(mems3.New()), Profile(noProfile), nopObserver{}, nopIssuer{}, guard.ErrStale, time.Unix(1, 0)} {
 		if known := reflect.ValueOf(known); known.Type().AssignableTo(v.Type()) {
 			v.Set(known)
 		}
@@ -75,5 +75,7 @@ func fill(v reflect.Value) {
 }
 
 type nopObserver struct{ guard.Observer }
+
+type nopIssuer struct{ guard.Issuer }
 
 func noProfile(context.Context) (engine.Profile, error) { return engine.Profile{}, nil }

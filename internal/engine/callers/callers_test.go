@@ -28,6 +28,7 @@ import (
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 	"github.com/s3fence/s3fence/internal/testhelp/noise"
+	"github.com/s3fence/s3fence/internal/testhelp/sharedscope"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/worker"
 )
@@ -65,8 +66,46 @@ func TestNilMeansExactBytes(t *testing.T) {
 	}
 }
 
-func newGuard(s engine.Store) *engine.Guard {
-	return engine.New(s, &engine.Options{Backoff: func(int) time.Duration { return 0 }, RootStore: mems3.New()})
+// newGuard returns a Guard of a new shared scope, which owns the bucket. Its fence is in a store of its own.
+func newGuard(t *testing.T, s engine.Store) *engine.Guard {
+	root := mems3.New()
+	iss := sharedscope.New(t, root, engine.IssuerID{1}, "scope")
+	return engine.New(s, &engine.Options{Backoff: func(int) time.Duration { return 0 }, RootStore: root, Issuer: iss.Of})
+}
+
+// newOwner is newGuard for an exclusive scope. It returns tok as a token of that scope.
+func newOwner(t *testing.T, s engine.Store, tok engine.Token) (*engine.Guard, engine.Token) {
+	root := mems3.New()
+	g := engine.New(s, &engine.Options{Backoff: func(int) time.Duration { return 0 }, RootStore: root})
+	_, err := engine.New(root, nil).MakeExclusive(t.Context(), tok.Scope(), engine.ExclusiveOptions{Issuer: tok.Issuer(), Owns: []string{s.URL("")}})
+	if err == nil {
+		tok, err = tok.Exclusive(g.Home())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return g, tok
+}
+
+// A fixedIssuer gives every event the same token.
+type fixedIssuer struct {
+	*sharedscope.Issuer
+	tok engine.Token
+}
+
+func (i fixedIssuer) IssueFor(context.Context, string, string) (engine.Token, error) {
+	return i.tok, nil
+}
+
+// newJob returns a job with this token, in the scope of a Guard from newGuard.
+func newJob(t *testing.T, g *engine.Guard, tok engine.Token) *worker.Job {
+	iss, _ := g.Options().Issuer(t.Context(), tok.Scope())
+	w := worker.New(front.Guard(g), fixedIssuer{iss.(*sharedscope.Issuer), tok}, tok.Scope(), &worker.Options{Logger: slog.New(slog.DiscardHandler)})
+	job, err := w.Begin(t.Context(), "event")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return job
 }
 
 func token(t *testing.T, n int64) engine.Token {
@@ -91,10 +130,15 @@ var byteCalls = map[string]func(*byteAttempt) ([]byte, error){
 		return a.stored(a.g.PutStream(a.ctx, a.tok, "k", a, &a.opts))
 	},
 	"Session.Put": func(a *byteAttempt) ([]byte, error) {
-		s, _ := a.g.ResumeSession(a.ctx, a.tok, &engine.SessionOptions{NoClaim: true})
+		a.own()
+		s, err := a.g.ResumeSession(a.ctx, a.tok, nil)
+		if err != nil {
+			return nil, err
+		}
 		return a.stored(s.Put(a.ctx, "k", a.body(), &a.opts))
 	},
 	"SendPart": func(a *byteAttempt) ([]byte, error) {
+		a.own()
 		p, err := a.g.NewParts(a.ctx, a.tok, "k", &a.opts)
 		if err != nil {
 			return nil, err
@@ -137,7 +181,7 @@ var byteCalls = map[string]func(*byteAttempt) ([]byte, error){
 		return a.stored(a.g.Copy(a.ctx, a.tok, "k", from, &engine.CopyOptions{PutOptions: a.opts}))
 	},
 	"Move from another store": func(a *byteAttempt) ([]byte, error) {
-		o := &engine.MoveOptions{CopyOptions: engine.CopyOptions{PutOptions: a.opts}, From: newGuard(a.otherBucket())}
+		o := &engine.MoveOptions{CopyOptions: engine.CopyOptions{PutOptions: a.opts}, From: newGuard(a.t, a.otherBucket())}
 		copied, _, err := a.g.Move(a.ctx, a.tok, "k", "source", o)
 		return a.stored(copied, err)
 	},
@@ -153,6 +197,7 @@ var byteCalls = map[string]func(*byteAttempt) ([]byte, error){
 		return a.stored(copied, err)
 	},
 	"staged parts with a reused id": func(a *byteAttempt) ([]byte, error) {
+		a.own()
 		a.opts.Stage = true
 		a.opts.WriteID = engine.WriteID{1}
 		p, err := a.g.NewParts(a.ctx, a.tok, "k", &a.opts)
@@ -258,7 +303,7 @@ func newByteTrial(t *testing.T, seed uint64, content []byte) *byteTrial {
 		}
 		return nil
 	}
-	tr.g = newGuard(tr.store)
+	tr.g = newGuard(t, tr.store)
 	return tr
 }
 
@@ -277,7 +322,7 @@ func (tr *byteTrial) attempt(call func(*byteAttempt) ([]byte, error)) ([]byte, e
 
 // write is another program's write.
 func (tr *byteTrial) write(key string, number int64, content []byte) {
-	_, err := newGuard(tr.store).Put(tr.t.Context(), token(tr.t, number), key, engine.Bytes(content), &engine.PutOptions{SSE: "aws:kms"})
+	_, err := newGuard(tr.t, tr.store).Put(tr.t.Context(), token(tr.t, number), key, engine.Bytes(content), &engine.PutOptions{SSE: "aws:kms"})
 	if err != nil {
 		tr.t.Error(err)
 	}
@@ -292,6 +337,9 @@ type byteAttempt struct {
 	returned atomic.Bool
 	changing bool // the file's first read differs from the later ones, in place of the trial's fault
 }
+
+// own moves the attempt to an exclusive scope.
+func (a *byteAttempt) own() { a.g, a.tok = newOwner(a.t, a.store, a.tok) }
 
 // due counts n bytes, and reports whether they meet the fault.
 func (a *byteAttempt) due(n int) bool { return a.untilFault.Add(-int64(n)) < 0 && !a.struck.Swap(true) }
@@ -357,9 +405,7 @@ func (a *byteAttempt) files() []publish.File {
 	return []publish.File{{Name: "k", Open: func() (engine.Body, func() error, error) { return a.body(), nil, nil }}}
 }
 
-func (a *byteAttempt) job() *worker.Job {
-	return worker.New(front.Guard(a.g), nil, a.tok.Scope(), &worker.Options{Logger: slog.New(slog.DiscardHandler)}).BeginWith(a.tok, "event")
-}
+func (a *byteAttempt) job() *worker.Job { return newJob(a.t, a.g, a.tok) }
 
 func (a *byteAttempt) stored(res engine.Result, err error) ([]byte, error) {
 	if err != nil {
@@ -394,7 +440,7 @@ func (a *byteAttempt) reuseID() (first bool) {
 // otherBucket returns a bucket that has the file at the key "source", and cuts a body short at the fault.
 func (a *byteAttempt) otherBucket() engine.Store {
 	store := mems3.New()
-	if _, err := newGuard(store).Put(a.ctx, token(a.t, 1), "source", engine.Bytes(a.content), &a.opts); err != nil {
+	if _, err := newGuard(a.t, store).Put(a.ctx, token(a.t, 1), "source", engine.Bytes(a.content), &a.opts); err != nil {
 		a.t.Error(err)
 	}
 	return shortResponses{store, a}
@@ -419,7 +465,7 @@ func (a *byteAttempt) reader() *engine.Guard {
 		a.write("k", 1, a.content)
 	}
 	a.mayReadShorter = a.fault == replaceObject
-	return newGuard(faultyResponses{a.store, a})
+	return newGuard(a.t, faultyResponses{a.store, a})
 }
 
 func (a *byteAttempt) downloadOptions() *engine.DownloadOptions {
@@ -454,17 +500,18 @@ func (r faultyResponse) Read(p []byte) (int, error) {
 func TestUnlimitedConcurrency(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
-		g := newGuard(mems3.New())
+		g, tok := newOwner(t, mems3.New(), token(t, 1))
+		defer g.Release(ctx)
 		large := make([]byte, 2*engine.MinPart)
 		o := &engine.PutOptions{PartSize: engine.MinPart, Concurrency: math.MaxInt}
-		_, putErr := g.Put(ctx, token(t, 1), "a", engine.Bytes(large), o)
-		_, streamErr := g.PutStream(ctx, token(t, 1), "b", bytes.NewReader(large), o)
+		_, putErr := g.Put(ctx, tok, "a", engine.Bytes(large), o)
+		_, streamErr := g.PutStream(ctx, tok, "b", bytes.NewReader(large), o)
 		errs := []error{putErr, streamErr}
 		dir := t.TempDir()
 		if err := os.CopyFS(dir, fstest.MapFS{"c": {}}); err != nil {
 			t.Fatal(err)
 		}
-		for _, err := range dirsync.Upload(ctx, g, token(t, 1), dirsync.Dir(dir), "", &dirsync.UploadOptions{Concurrency: math.MaxInt}) {
+		for _, err := range dirsync.Upload(ctx, g, tok, dirsync.Dir(dir), "", &dirsync.UploadOptions{Concurrency: math.MaxInt}) {
 			errs = append(errs, err)
 		}
 		keys := ""

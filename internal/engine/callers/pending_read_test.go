@@ -2,17 +2,13 @@ package callers
 
 import (
 	"bytes"
-	"context"
 	"io"
-	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
-	"github.com/s3fence/s3fence/worker"
 )
 
 // refusedDuringARead returns the errors of streams whose first part is refused while their second is read.
@@ -21,16 +17,14 @@ func refusedDuringARead(t *testing.T) map[string]error {
 	if err != nil {
 		t.Fatal(err)
 	}
-	type putStream func(context.Context, *engine.Guard, io.Reader) (engine.Result, error)
+	type putStream func(*testing.T, *engine.Guard, io.Reader) (engine.Result, error)
 	errs := make(map[string]error)
 	for name, put := range map[string]putStream{
-		"Guard": func(ctx context.Context, g *engine.Guard, r io.Reader) (engine.Result, error) {
-			return g.PutStream(ctx, tok, "k", r, nil)
+		"Guard": func(t *testing.T, g *engine.Guard, r io.Reader) (engine.Result, error) {
+			return g.PutStream(t.Context(), tok, "k", r, nil)
 		},
-		"Job": func(ctx context.Context, g *engine.Guard, r io.Reader) (engine.Result, error) {
-			w := worker.New(front.Guard(g), nil, tok.Scope(), &worker.Options{Logger: slog.New(slog.DiscardHandler)})
-			res, err := w.BeginWith(tok, "event").PutStream(ctx, "k", r, nil)
-			return res, err
+		"Job": func(t *testing.T, g *engine.Guard, r io.Reader) (engine.Result, error) {
+			return newJob(t, g, tok).PutStream(t.Context(), "k", r, nil)
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -45,7 +39,7 @@ func refusedDuringARead(t *testing.T) map[string]error {
 			idle, w := io.Pipe()
 			defer w.Close()
 			r := io.MultiReader(bytes.NewReader(make([]byte, engine.DefaultPartSize)), idle)
-			_, errs[name] = put(t.Context(), engine.New(store, nil), r)
+			_, errs[name] = put(t, newGuard(t, store), r)
 		})
 	}
 	return errs

@@ -12,15 +12,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/golden"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
-	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
-	"github.com/s3fence/s3fence/s3store"
+	"github.com/s3fence/s3fence/internal/testhelp/sharedscope"
 )
 
 // A slowStore adds latency to the requests for one key: a round trip, plus the time for which
@@ -52,10 +47,8 @@ func (s *slowStore) unlock() {
 }
 
 func (s *slowStore) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
-	if !engine.IsOwn(key) { // the scope fence is read once a second, meanwhile
-		s.lock()
-		defer s.unlock()
-	}
+	s.lock()
+	defer s.unlock()
 	return s.Store.Head(ctx, key, o)
 }
 
@@ -74,14 +67,15 @@ type contest struct{ written, stale, requests float64 }
 
 // compete runs writers that each take a token and write the key, again and again.
 func compete(t testing.TB, writers int, length time.Duration, open func(writer int) engine.Store) contest {
-	var iss counter
+	root := mems3.New()
+	iss := sharedscope.New(t, root, engine.IssuerID{1}, scope)
 	var wg sync.WaitGroup
 	var written, stale, sent atomic.Int64
 	end := time.Now().Add(length)
 	for i := range writers {
 		jitter := rand.New(rand.NewPCG(1, uint64(i)))
 		r := &requests{Store: open(i)}
-		g := vouched.Guard(r, &engine.Options{Backoff: func(n int) time.Duration { // the default, with a seed
+		g := engine.New(r, &engine.Options{RootStore: root, Issuer: iss.Of, Rand: rand.NewChaCha8([32]byte{byte(i)}), Backoff: func(n int) time.Duration { // the default, with a seed
 			return time.Duration(jitter.Int64N(int64(min(50*time.Millisecond<<min(n-1, 10), 5*time.Second))))
 		}})
 		wg.Go(func() {
@@ -90,7 +84,7 @@ func compete(t testing.TB, writers int, length time.Duration, open func(writer i
 			for time.Now().Before(end) {
 				tok, err := iss.Issue(t.Context(), scope)
 				if err == nil {
-					_, err = g.Put(t.Context(), tok, "latest", engine.Bytes(nil), &engine.PutOptions{SSE: "aws:kms"})
+					_, err = g.Put(t.Context(), tok, "latest", body(int(tok.Number())), nil)
 				}
 				switch {
 				case err == nil:
@@ -123,49 +117,14 @@ func (c contest) String() string {
 	return fmt.Sprintf("%.0f | %.0f | %.0f", c.written, c.stale, c.requests)
 }
 
-// TestOneKey simulates what was measured on MinIO, and then S3.
+// TestOneKey simulates S3. The key's item has no latency.
 func TestOneKey(t *testing.T) {
 	const columns = "written a second | refused as stale | requests |"
 	var b strings.Builder
-	b.WriteString("| writers | measured: " + columns + " simulated: " + columns + "\n|---|---|---|---|---|---|---|\n")
-	for _, tt := range []struct {
-		writers  int
-		measured contest // by BenchmarkOneKey
-	}{
-		{1, contest{61, 0, 61}},
-		{2, contest{67, 6, 81}},
-		{8, contest{38, 44, 150}},
-	} {
-		// One write took 16 ms. MinIO retries after up to 50 ms (lockRetryInterval).
-		c := simulate(t, tt.writers, 10*time.Second, latency{travel: 5 * time.Millisecond, apply: 11 * time.Millisecond, retry: 50 * time.Millisecond})
-		fmt.Fprintf(&b, "| %d | %v | %v |\n", tt.writers, tt.measured, c)
-	}
-	golden.Section(t, "testdata/calibration.md", "one key on MinIO", b.String(), *update)
-	b.Reset()
 	b.WriteString("| writers | " + columns + "\n|---|---|---|---|\n")
 	for _, n := range []int{1, 2, 8, 32} {
 		c := simulate(t, n, 20*time.Second, latency{travel: 10 * time.Millisecond, apply: 55 * time.Millisecond, retry: 5 * time.Millisecond})
 		fmt.Fprintf(&b, "| %d | %v |\n", n, c)
 	}
 	golden.Section(t, page, "one key on S3", b.String(), *update)
-}
-
-// BenchmarkOneKey measures on MinIO what TestOneKey simulates.
-func BenchmarkOneKey(b *testing.B) {
-	client, bucket := serverstest.S3Client(serverstest.MinIO(b, nil)), serverstest.Name(b)
-	if _, err := client.CreateBucket(b.Context(), &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
-		b.Fatal(err)
-	}
-	store := front.Unseal(s3store.New(client, bucket, nil))
-	for _, n := range []int{1, 2, 8} {
-		b.Run(fmt.Sprintf("writers=%d", n), func(b *testing.B) {
-			if err := store.Delete(b.Context(), "latest"); err != nil {
-				b.Fatal(err)
-			}
-			c := compete(b, n, time.Duration(b.N)*time.Second, func(int) engine.Store { return store })
-			b.ReportMetric(c.written, "written/s")
-			b.ReportMetric(c.stale, "stale/s")
-			b.ReportMetric(c.requests, "requests/s")
-		})
-	}
 }

@@ -5,14 +5,12 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
-	"github.com/s3fence/s3fence/localstack"
 )
 
 var (
@@ -38,26 +36,6 @@ func seedsUpTo(n int) []uint64 {
 		all[i] = uint64(i + 1)
 	}
 	return all
-}
-
-// issued is where tokens come from: the embedded issuer, real and durable.
-var issued tokens
-
-func TestMain(m *testing.M) { os.Exit(testMain(m)) }
-
-func testMain(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "lincheck-issuer-*")
-	if err != nil {
-		panic(err)
-	}
-	defer os.RemoveAll(dir)
-	l, err := localstack.Open(dir, nil)
-	if err != nil {
-		panic(err)
-	}
-	defer l.Close()
-	issued = tokens{iss: l, m: make(map[uint64][]engine.Token)}
-	return m.Run()
 }
 
 // command returns the command that reruns one seed of this test.
@@ -106,14 +84,14 @@ func TestGuard(t *testing.T) {
 	if len(seeds()) < enough {
 		return
 	}
-	for f := range putFaults {
+	for f := range sharedFaults {
 		if met[f] == 0 {
 			t.Errorf("no request met the fault %q", f)
 		}
 	}
 	for _, k := range []string{
 		"created", "replaced", "already-applied", "stale", "stale, may have applied", "replayed",
-		"exists", "repeatable-etag", "outcome-unknown", "error", "read",
+		"exists", "lease-held", "outcome-unknown", "error", "read",
 	} {
 		if told[k] == 0 {
 			t.Errorf("nobody got %q", k)
@@ -121,15 +99,13 @@ func TestGuard(t *testing.T) {
 	}
 }
 
-// limited mostly requests repeatable ETags, and lets two writes in three wait.
+// limited mostly requests repeatable ETags.
 func limited(r *rand.Rand, o *engine.PutOptions) {
 	o.SSE = ""
 	if r.IntN(8) == 0 {
 		o.SSE = "aws:kms"
 	}
-	if r.IntN(3) > 0 {
-		o.Wait = func(engine.Waiting) {}
-	}
+
 }
 
 // TestGuardLimited runs the guard where ETags come back all the time, and the store refuses
@@ -137,7 +113,7 @@ func limited(r *rand.Rand, o *engine.PutOptions) {
 func TestGuardLimited(t *testing.T) {
 	t.Parallel()
 	_, told := holds(t, seeds(), subject{limited: true, options: limited})
-	for _, k := range []string{"created", "replaced", "stale", "repeatable-etag", "outcome-unknown"} {
+	for _, k := range []string{"created", "replaced", "stale", "lease-held", "outcome-unknown"} {
 		if told[k] == 0 && len(seeds()) >= enough {
 			t.Errorf("nobody got %q", k)
 		}

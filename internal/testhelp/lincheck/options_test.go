@@ -2,12 +2,8 @@ package lincheck_test
 
 import (
 	"context"
-	"errors"
 	"flag"
-	"fmt"
-	"io"
 	"math/rand/v2"
-	"sync"
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
@@ -50,8 +46,7 @@ func drawOptions(r *rand.Rand, o *engine.PutOptions) {
 	o.PartSize = oneOf[int64](r, 0, engine.MinPart, engine.MinPart, engine.MinPart+1, 6*mib, engine.MaxSinglePart)
 	o.Concurrency = oneOf(r, 0, 1, 2)
 	o.SSE = oneOf(r, "", "", "", "AES256", "aws:kms", "aws:kms:dsse")
-	o.StrictETag, o.Stage = r.IntN(3) == 0, r.IntN(6) == 0
-	o.Wait = oneOf(r, nil, func(engine.Waiting) {})
+	o.Stage = r.IntN(6) == 0
 }
 
 // drawn returns the subject of a seed. Most writes of a run have the same options, as those of one
@@ -66,78 +61,31 @@ func drawn(t *testing.T, seed uint64, sizes []int) subject {
 		}
 		drawOptions(r, o)
 	}
-	bucket := engine.Settings{DefaultSSE: oneOf(r, "", "", "", "AES256", "aws:kms"), UniqueETags: r.IntN(12) == 0}
-	completes := r.IntN(2) == 0
+	bucket := engine.Settings{DefaultSSE: oneOf(r, "", "", "", "AES256", "aws:kms")}
+	unique, completes := r.IntN(12) == 0, r.IntN(2) == 0
 	sub.bucket = func(s *mems3.Store) {
-		s.Bucket.DefaultSSE, s.Bucket.UniqueETags = bucket.DefaultSSE, bucket.UniqueETags
+		s.Bucket.DefaultSSE, s.UniqueETags = bucket.DefaultSSE, unique
 		s.Bucket.CompletesAfterChange, s.ConflictsAfterChange = completes, !completes
 	}
-	remembers := oneOf(r, "process", "state file", "nothing")
-	file := &memory{keeps: remembers == "state file", m: map[string]engine.Remembered{}}
-	sub.process = func(o *engine.Options) {
-		if remembers != "process" {
-			o.Memory = file
-		}
-	}
-	by := oneOf(r, "body", "body", "stream", "parts")
+	by := oneOf(r, "body", "body", "stream")
 	sub.front = func(g *engine.Guard) lincheck.Writer { return uploader{g, by} }
 	if *seedFlag != 0 {
 		var o engine.PutOptions
 		drawOptions(lincheck.Rand(usual), &o)
-		t.Logf("%d bytes as %s, limited %v, remembered by %s, %+v, usually %+v", sub.size, by, sub.limited, remembers, bucket, o)
+		t.Logf("%d bytes as %s, limited %v,  %+v, usually %+v", sub.size, by, sub.limited, bucket, o)
 	}
 	return sub
 }
 
-// A memory is shared by all processes, as a state file is.
-type memory struct {
-	keeps bool
-	mu    sync.Mutex
-	m     map[string]engine.Remembered
-}
-
-func (m *memory) Recall(key string) (engine.Remembered, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.m[key], nil
-}
-
-func (m *memory) Remember(key string, r engine.Remembered) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.keeps && !r.OlderThan(m.m[key]) {
-		m.m[key] = r
-	}
-	return nil
-}
-
-// An uploader hands a write to the guard as a body, as a stream, or in parts of 5 MiB as the gateway
-// does. A write with an id may be a repetition, whose bytes only a body lets the guard compare.
+// An uploader hands a write to the guard as a body or as a stream. A write with an id may be a repetition, and is always a body.
 type uploader struct {
 	g  *engine.Guard
 	by string
 }
 
 func (f uploader) Put(ctx context.Context, tok engine.Token, key string, body engine.Body, o *engine.PutOptions) (engine.Result, error) {
-	switch {
-	case f.by == "body" || !o.WriteID.IsZero():
+	if f.by == "body" || !o.WriteID.IsZero() {
 		return f.g.Put(ctx, tok, key, body, o)
-	case f.by == "stream":
-		return f.g.PutStream(ctx, tok, key, body.Reader(), o)
 	}
-	up, err := f.g.NewParts(ctx, tok, key, o)
-	var parts []engine.Part
-	for at := int64(0); err == nil && (at == 0 || at < body.Size()); at += engine.MinPart {
-		var p engine.Part
-		size := min(engine.MinPart, body.Size()-at)
-		p, err = up.SendPart(ctx, len(parts)+1, io.NewSectionReader(body.Reader(), at, size), size)
-		parts = append(parts, p)
-	}
-	if r, ok := errors.AsType[*engine.Refusal](err); ok {
-		return engine.Result{Record: r.Offered}, err
-	}
-	if err != nil {
-		return engine.Result{}, fmt.Errorf("before the completion: %w", err)
-	}
-	return up.Complete(ctx, parts, o)
+	return f.g.PutStream(ctx, tok, key, body.Reader(), o)
 }

@@ -2,10 +2,7 @@ package lincheck_test
 
 import (
 	"flag"
-	"fmt"
-	"hash/crc32"
 	"math/rand/v2"
-	"strings"
 	"testing"
 	"time"
 
@@ -24,7 +21,7 @@ func writerWith(plant func(*naive)) func(engine.Store, func(int) time.Duration) 
 	}
 }
 
-// unique enforces the ETag rule by hand, since the naive writer does not.
+// unique keeps ETags from recurring, since the naive writer has no key items.
 func unique(_ *rand.Rand, o *engine.PutOptions) { o.SSE = "aws:kms" }
 
 // plain gives every object the MD5 of its bytes as ETag.
@@ -33,16 +30,8 @@ func plain(_ *rand.Rand, o *engine.PutOptions) { o.SSE = "AES256" }
 // drops loses the record of some objects on their way in or out.
 var drops = map[fault]int{noRecord: 4}
 
-// emptyLedger makes a write forget which ETags the key had.
-func emptyLedger(l *lateRequest) {
-	if text := l.metadata[engine.RecentKey]; text != "" {
-		text = strings.Join(strings.Split(text, ":")[:2], ":") + "::::"
-		l.metadata[engine.RecentKey] = fmt.Sprintf("%s%08x", text, crc32.Checksum([]byte(text), crc32.MakeTable(crc32.Castagnoli)))
-	}
-}
-
 // dawdling makes more requests arrive late.
-var dawdling = map[fault]int{late: 12, twice: 8}
+var dawdling = map[fault]int{late: 12, twiceLost: 8}
 
 // Without a planted bug there is no violation, so the violations below come from the bug and
 // not from the store or writer.
@@ -51,7 +40,6 @@ func TestNothingPlanted(t *testing.T) {
 		"naive writer":              {writer: writerWith(func(*naive) {}), options: unique},
 		"naive writer, lossy store": {writer: writerWith(func(*naive) {}), options: unique, puts: drops, heads: drops, losesRecords: true},
 		"guard, limited":            {limited: true, options: limited, puts: dawdling},
-		"guard, lossy store":        {puts: drops, heads: drops, losesRecords: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -63,10 +51,9 @@ func TestNothingPlanted(t *testing.T) {
 // Each bug must be found. With -lincheck.count the search goes on after the first seed.
 func TestPlantedBugs(t *testing.T) {
 	for name, sub := range map[string]subject{
-		"guard, ETag rule off": {options: func(_ *rand.Rand, o *engine.PutOptions) {
-			o.SSE, o.AcceptRepeatableETag = "AES256", true
-		}},
-		"limited, expiry ignored by the store": {limited: true, options: limited, puts: dawdling, ignoresLimits: true},
+		"guard, key items not shared":                       {options: plain, ownItems: true},
+		"guard, a request arrives again after its response": {options: plain, puts: map[fault]int{twice: 20}},
+		"limited, expiry ignored by the store":              {limited: true, options: limited, puts: dawdling, ignoresLimits: true},
 		"limited, signed again on the way": {limited: true, options: limited, puts: dawdling, onTheWay: func(l *lateRequest) {
 			if !l.condition.Limit().IsZero() { // like a retry that uses its own clock
 				l.condition = l.condition.Within(engine.Limit{From: l.now, For: time.Minute})
@@ -77,9 +64,8 @@ func TestPlantedBugs(t *testing.T) {
 				l.condition = l.condition.Within(engine.Limit{})
 			}
 		}},
-		"limited, ledger taken as empty":  {limited: true, options: limited, puts: dawdling, onTheWay: emptyLedger},
 		"salted, always the same salt":    {large: true, options: forRandomParts, puts: dawdling, sameBoundaries: true},
-		"ETag rule off":                   {writer: writerWith(func(*naive) {}), options: plain},
+		"no key items":                    {writer: writerWith(func(*naive) {}), options: plain},
 		"412 taken as failure":            {writer: writerWith(func(n *naive) { n.failOn412 = true }), options: unique},
 		"unknown reported as failed":      {writer: writerWith(func(n *naive) { n.failOnUnknown = true }), options: unique},
 		"compare >=":                      {writer: writerWith(func(n *naive) { n.orEqual = true }), options: unique},

@@ -73,6 +73,7 @@ func (f *fleet) retry(r *rand.Rand, c change) {
 		if f.handle(oneOf(r, f.workers...), c, lincheck.Pause(r)) {
 			return
 		}
+		time.Sleep(oneOf(r, 0, blockedFor))
 	}
 	f.fail("record %d blocks its shard", c.index)
 }

@@ -9,6 +9,7 @@ import (
 	"iter"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -17,6 +18,7 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
+	"github.com/s3fence/s3fence/internal/testhelp/sharedscope"
 )
 
 // A fault is what can happen to one request.
@@ -67,6 +69,8 @@ func weigh(level int, weights map[fault]int) []fault {
 var (
 	putFaults  = map[fault]int{answerLost: 4, requestLost: 3, late: 4, twice: 2, twiceLost: 2, conflict: 2, err500: 2, did500: 2, err503: 2, notSent: 1}
 	headFaults = map[fault]int{requestLost: 3, err500: 3, notSent: 1}
+	// sharedFaults are the putFaults that a shared scope tolerates. It assumes that no request arrives again after its final response.
+	sharedFaults = map[fault]int{answerLost: 4, requestLost: 3, late: 4, twiceLost: 4, conflict: 2, err500: 2, did500: 2, err503: 2, notSent: 1}
 )
 
 // network is a Store behind a simulated network. Requests and answers take time and, depending
@@ -318,8 +322,10 @@ type subject struct {
 	// puts and heads are faults in addition to the usual ones.
 	puts, heads                map[fault]int
 	losesRecords, hidesAnswers bool
-	// limited: the store is proven to refuse late requests, and replacements with repeatable
-	// ETags rely on that. ignoresLimits is a store that does not.
+	// ownItems is the mistake of giving each process its own key items.
+	ownItems bool
+	// limited: requests are delayed beyond their time limits, and most processes wait for a blocked key. ignoresLimits is
+	// a store that accepts such requests.
 	limited, ignoresLimits bool
 	onTheWay               func(*lateRequest)
 	// large: bodies have random parts, on a bucket whose ETags can come back. Half of the stores
@@ -360,48 +366,36 @@ func (u fixedBoundaries) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// tokens come from a real issuer. A scope's nth number is taken, durably, on first request.
-// Runs of one seed share a scope, so that a token costs only one disk sync.
-type tokens struct {
-	iss engine.Issuer
-	mu  sync.Mutex
-	m   map[uint64][]engine.Token
+const sharedName = "s"
+
+// A sharedScope owns the bucket, and is an [engine.EventIssuer]. Its fence and its key items are not behind the network.
+type sharedScope struct {
+	*sharedscope.Issuer
+	root *mems3.Store
+
+	mu     sync.Mutex
+	events map[string]engine.Token
 }
 
-func (ts *tokens) nth(ctx context.Context, seed uint64, n int) (engine.Token, error) {
-	ts.mu.Lock()
-	defer ts.mu.Unlock()
-	for len(ts.m[seed]) <= n {
-		tok, err := ts.iss.Issue(ctx, fmt.Sprintf("seed/%d", seed))
-		if err != nil {
-			return tok, err
-		}
-		ts.m[seed] = append(ts.m[seed], tok)
-	}
-	return ts.m[seed][n], nil
+func newSharedScope(t *testing.T) *sharedScope {
+	root := mems3.New()
+	return &sharedScope{Issuer: sharedscope.New(t, root, engine.IssuerID{1}, sharedName), root: root, events: make(map[string]engine.Token)}
 }
 
-// outside lets goroutines in a bubble take tokens outside it, where the issuer does its own
-// waiting. The bubble's clock is stopped meanwhile.
-func (ts *tokens) outside(t *testing.T, seed uint64) (issue func(context.Context) (engine.Token, error), stop func()) {
-	type issued struct {
-		tok engine.Token
-		err error
+// options returns o for a Guard that writes in the scope.
+func (s *sharedScope) options(o engine.Options) *engine.Options {
+	o.RootStore, o.Issuer, o.Waiting = s.root, s.Of, func(engine.Waiting) {}
+	return &o
+}
+
+// IssueFor implements [engine.EventIssuer].
+func (s *sharedScope) IssueFor(ctx context.Context, scope, event string) (_ engine.Token, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.events[event].IsZero() {
+		s.events[event], err = s.Issue(ctx, scope)
 	}
-	asked, got := make(chan struct{}), make(chan issued)
-	go func() {
-		n := 0
-		for range asked {
-			tok, err := ts.nth(t.Context(), seed, n)
-			n++
-			got <- issued{tok, err}
-		}
-	}()
-	return func(context.Context) (engine.Token, error) {
-		asked <- struct{}{}
-		i := <-got
-		return i.tok, i.err
-	}, func() { close(asked) }
+	return s.events[event], err
 }
 
 // simulate runs one seed in a bubble. Every wait uses the bubble's clock, and the seed sets
@@ -409,8 +403,7 @@ func (ts *tokens) outside(t *testing.T, seed uint64) (issue func(context.Context
 // whenever the seed is run.
 func simulate(t *testing.T, seed uint64, sub subject) *run {
 	const key = "k"
-	issue, stop := issued.outside(t, seed)
-	defer stop()
+
 	res := &run{seed: seed, met: make(map[fault]int)}
 	synctest.Test(t, func(t *testing.T) {
 		r := lincheck.Rand(seed)
@@ -438,13 +431,14 @@ func simulate(t *testing.T, seed uint64, sub subject) *run {
 		var mu sync.Mutex
 		net := &network{
 			Store: mem, seed: seed, met: res.met, limited: sub.limited, onTheWay: sub.onTheWay,
-			puts: weigh(level, with(putFaults, sub.puts)), gets: weigh(level, with(headFaults, sub.heads)),
+			puts: weigh(level, with(sharedFaults, sub.puts)), gets: weigh(level, with(headFaults, sub.heads)),
 			trace: func(format string, args ...any) {
 				mu.Lock()
 				defer mu.Unlock()
 				res.trace = append(res.trace, fmt.Sprintf("%12v  ", time.Since(start))+fmt.Sprintf(format, args...))
 			},
 		}
+		scope := newSharedScope(t)
 		writers := make([]lincheck.Writer, 2+r.IntN(4))
 		attempts := 2 + r.IntN(6)
 		for i := range writers {
@@ -459,14 +453,12 @@ func simulate(t *testing.T, seed uint64, sub subject) *run {
 				continue
 			}
 			ids := &source{r: rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8), byte(seed >> 16), byte(seed >> 24), byte(i), 2})}
-			o := &engine.Options{MaxAttempts: attempts, Backoff: backoff, Rand: ids, FenceMaxAge: engine.EveryWrite}
+			if sub.ownItems {
+				scope = newSharedScope(t)
+			}
+			o := scope.options(engine.Options{MaxAttempts: attempts, Backoff: backoff, Rand: ids, AwaitKeys: sub.limited && i%3 > 0})
 			if sub.sameBoundaries {
 				o.Rand = fixedBoundaries{ids}
-			}
-			if sub.limited {
-				o.Profile = func(context.Context) (engine.Profile, error) {
-					return engine.Profile{Pass: true, TimeLimited: true}, nil
-				}
 			}
 			if sub.process != nil {
 				sub.process(o)
@@ -483,7 +475,7 @@ func simulate(t *testing.T, seed uint64, sub subject) *run {
 		w := &lincheck.Workload{
 			Seed: seed, Key: key, Writers: writers,
 			Reader: engine.New(mem, nil), Readers: 2, Ops: 5,
-			Issue:   issue,
+			Issue:   func(ctx context.Context) (engine.Token, error) { return scope.Issue(ctx, sharedName) },
 			Sleep:   sleep,
 			Options: sub.options,
 			Large:   sub.large,
@@ -500,7 +492,7 @@ func simulate(t *testing.T, seed uint64, sub subject) *run {
 		beside.Wait()
 		time.Sleep(time.Hour) // whatever is still on its way arrives
 		w.Read(t.Context(), res.history, len(writers)+w.Readers, 0, false)
-		for _, v := range mem.Written(key) {
+		for _, v := range writesOf(mem, key) {
 			got := lincheck.Written{Content: w.Content(v.Body)}
 			if rec, err := engine.ParseRecord(v.Metadata[engine.RecordKey]); err == nil {
 				got.Record = &rec
@@ -509,4 +501,12 @@ func simulate(t *testing.T, seed uint64, sub subject) *run {
 		}
 	})
 	return res
+}
+
+// writesOf returns the writes that became the object at key. A resent request that keeps the ETag can be applied twice in a row,
+// which changes nothing, and counts once.
+func writesOf(mem *mems3.Store, key string) []mems3.Written {
+	return slices.CompactFunc(slices.Clone(mem.Written(key)), func(a, b mems3.Written) bool {
+		return a.ETag == b.ETag && maps.Equal(a.Metadata, b.Metadata) && bytes.Equal(a.Body, b.Body)
+	})
 }

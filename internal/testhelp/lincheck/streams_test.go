@@ -248,6 +248,7 @@ func (s *streamRun) complete(r *rand.Rand, batch []streamRecord) {
 		if len(batch) == 0 {
 			return
 		}
+		time.Sleep(oneOf(r, 0, blockedFor))
 	}
 	s.fail("record %d blocks its shard", batch[0].index)
 }
@@ -333,7 +334,7 @@ func viaKafka(ctx context.Context, w *worker.Worker, batch []streamRecord, handl
 			Topic: "topic", Partition: int64(r.shard), Offset: int64(r.sequence), Key: r.key, Timestamp: events.MilliSecondsEpochTime{Time: r.time},
 		})
 	}
-	err := w.Kafka(nil, func(ctx context.Context, j *worker.Job, r events.KafkaRecord) error {
+	err := w.Kafka(func(ctx context.Context, j *worker.Job, r events.KafkaRecord) error {
 		return handle(ctx, j, fromSequence(batch, int(r.Offset))[0])
 	})(ctx, events.KafkaEvent{Records: map[string][]events.KafkaRecord{"partition": partition}})
 	if err == nil {

@@ -13,18 +13,18 @@ import (
 )
 
 // surroundings are what an operator may change under processes that stay warm.
-type surroundings struct{ proven atomic.Bool }
+type surroundings struct{ passesReaders atomic.Bool }
 
-// profile is that of a store that refuses late requests, whether that is proven yet or not.
+// profile is that of a store that keeps no write waiting, whether that is known yet or not.
 func (s *surroundings) profile(context.Context) (engine.Profile, error) {
-	return engine.Profile{Pass: true, TimeLimited: s.proven.Load()}, nil
+	return engine.Profile{Pass: true, LimitedWrites: true, WritesPassReaders: s.passesReaders.Load()}, nil
 }
 
 // change changes the default encryption, the versioning or the profile.
 func (s *surroundings) change(r *rand.Rand, mem *mems3.Store) {
 	switch r.IntN(4) {
 	case 0:
-		s.proven.Store(!s.proven.Load())
+		s.passesReaders.Store(!s.passesReaders.Load())
 	case 1:
 		mem.Configure(func(b *engine.Settings) { b.Versioning = engine.VersioningOn })
 	default:
@@ -32,13 +32,13 @@ func (s *surroundings) change(r *rand.Rand, mem *mems3.Store) {
 	}
 }
 
-// TestGuardChangingSurroundings begins on a bucket that encrypts with KMS, and most writes rely on that.
+// TestGuardChangingSurroundings begins on a bucket that encrypts with KMS.
 func TestGuardChangingSurroundings(t *testing.T) {
 	t.Parallel()
 	_, told := holdsFor(t, seeds(), func(seed uint64) subject {
 		var s surroundings
 		r := lincheck.Rand(seed, -2)
-		s.proven.Store(r.IntN(2) == 0)
+		s.passesReaders.Store(r.IntN(2) == 0)
 		return subject{
 			limited: true, puts: dawdling, options: limited,
 			bucket:  func(m *mems3.Store) { m.Bucket.DefaultSSE = "aws:kms" },
@@ -51,7 +51,7 @@ func TestGuardChangingSurroundings(t *testing.T) {
 			},
 		}
 	})
-	if len(seeds()) >= enough && (told["replaced"] == 0 || told["repeatable-etag"] == 0) {
-		t.Error("no write was replaced, or none met the ETag rule")
+	if len(seeds()) >= enough && (told["replaced"] == 0 || told["stale"] == 0) {
+		t.Error("no write was replaced, or none was stale")
 	}
 }

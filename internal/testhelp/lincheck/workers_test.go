@@ -1,10 +1,8 @@
 package lincheck_test
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -15,16 +13,14 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
-	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 	"github.com/s3fence/s3fence/worker"
 )
 
 // TestWorkersChangingSurroundings delivers events, many of them again, to workers that stay warm
-// behind a bad network. Meanwhile the bucket's settings and profile change, an existing object is
-// adopted and then written by its adopter, and the table is restored and reconciled. Numbers must only
-// rise, and an event may be acknowledged only if it has written, or a newer event or owner has.
+// behind a bad network. Meanwhile the bucket's settings and profile change. Numbers must only
+// rise, and an event may be acknowledged only if it has written, or a newer event has.
 func TestWorkersChangingSurroundings(t *testing.T) {
 	t.Parallel()
 	told := make(map[engine.Outcome]int)
@@ -55,16 +51,16 @@ type fleet struct {
 	surroundings
 	seed    uint64
 	mem     *mems3.Store
-	table   *table
+	scope   *sharedScope
 	guards  []*engine.Guard
 	workers []*worker.Worker
 
 	mu     sync.Mutex
 	events []*event
-	purged int // events before this one are not delivered again
-	// adopters are the writes of owners that have adopted a key.
-	adopters []*event
 }
+
+// blockedFor is more than the time for which an interrupted write blocks its key.
+const blockedFor = 15 * time.Minute
 
 var fleetKeys = []string{"new", "existing"}
 
@@ -73,29 +69,19 @@ func (f *fleet) fail(format string, args ...any) {
 	f.Errorf("seed %d: %s\nrun it again: %s", f.seed, fmt.Sprintf(format, args...), command(f.T, f.seed))
 }
 
-func (f *fleet) open() *issuer.DynamoDB {
-	iss, err := issuer.OpenDynamoDB(f.Context(), f.table, "fences")
-	if err != nil {
-		f.Fatal(err)
-	}
-	return iss
-}
-
 // newFleet starts the workers.
 func newFleet(t *testing.T, seed uint64, r *rand.Rand) *fleet {
-	f := &fleet{T: t, seed: seed, mem: mems3.New(), table: &table{}}
+	f := &fleet{T: t, seed: seed, mem: mems3.New(), scope: newSharedScope(t)}
 	f.mem.Bucket.DefaultSSE = "aws:kms"
-	if _, _, err := f.open().CreateScope(t.Context(), "s"); err != nil {
-		t.Fatal(err)
-	}
+
 	level := r.IntN(3)
 	for i := range 4 {
 		net := &network{
 			Store: f.mem, seed: seed, process: i + 1, limited: true, met: make(map[fault]int),
-			puts: weigh(level, putFaults), gets: weigh(level, headFaults), trace: func(string, ...any) {},
+			puts: weigh(level, sharedFaults), gets: weigh(level, headFaults), trace: func(string, ...any) {},
 		}
 		backoff := func(n int) time.Duration { return lincheck.Pause(lincheck.Rand(seed, i, n)) }
-		g := engine.New(net, &engine.Options{Profile: f.profile, Backoff: backoff, FenceMaxAge: engine.EveryWrite})
+		g := engine.New(net, f.scope.options(engine.Options{Profile: f.profile, Backoff: backoff}))
 		f.guards = append(f.guards, g)
 	}
 	f.deploy("")
@@ -106,7 +92,7 @@ func newFleet(t *testing.T, seed uint64, r *rand.Rand) *fleet {
 func (f *fleet) deploy(replay string) {
 	f.workers = nil
 	for _, g := range f.guards {
-		f.workers = append(f.workers, worker.New(front.Guard(g), f.open(), "s", &worker.Options{Logger: slog.New(slog.DiscardHandler), Replay: replay}))
+		f.workers = append(f.workers, worker.New(front.Guard(g), f.scope, sharedName, &worker.Options{Logger: slog.New(slog.DiscardHandler), Replay: replay}))
 	}
 }
 
@@ -114,20 +100,10 @@ func runWorkers(t *testing.T, seed uint64, told map[engine.Outcome]int) {
 	r := lincheck.Rand(seed, -3)
 	f := newFleet(t, seed, r)
 	f.mem.Overwrite("existing", "from before", nil)
-	admin := f.open()
-	backup := maps.Clone(f.table.items)
 	for range 10 {
 		f.deliver(r)
-		switch r.IntN(8) {
-		case 0:
-			backup = maps.Clone(f.table.items)
-		case 1:
-			f.restore(r, backup, admin)
-		case 2:
-			f.adopt(r, admin)
-		default:
-			f.change(r, f.mem)
-		}
+		f.change(r, f.mem)
+		time.Sleep(oneOf(r, 0, 0, blockedFor))
 	}
 	time.Sleep(time.Hour) // whatever is still on its way arrives
 	f.check()
@@ -141,35 +117,6 @@ func runWorkers(t *testing.T, seed uint64, told map[engine.Outcome]int) {
 	}
 }
 
-// adopt adopts the existing object. Most adopters then write it, while the events that have waited for
-// it are delivered again.
-func (f *fleet) adopt(r *rand.Rand, admin *issuer.DynamoDB) {
-	g := engine.New(f.mem, &engine.Options{Profile: f.profile})
-	adopter := &event{id: "of the adopter", key: "existing", numbered: time.Now()}
-	tok, err := admin.Issue(f.Context(), "s")
-	if err == nil {
-		_, err = g.Adopt(f.Context(), tok, adopter.key, nil)
-	}
-	if err != nil || r.IntN(4) == 0 {
-		return
-	}
-	adopter.number = tok.Number()
-	f.adopters = append(f.adopters, adopter)
-	var wg sync.WaitGroup
-	for _, e := range f.events[f.purged:] {
-		if e.key == adopter.key && len(e.acknowledged) == 0 {
-			f.send(&wg, r, oneOf(r, f.workers...), e)
-		}
-	}
-	time.Sleep(lincheck.Pause(r) + lincheck.Pause(r))
-	res, err := g.Put(f.Context(), tok, adopter.key, engine.Bytes([]byte("newer")), &engine.PutOptions{Sequence: 2})
-	adopter.writeID = [8]byte(res.Record.WriteID[:])
-	if refusal, ok := errors.AsType[*engine.Refusal](err); ok && refusal.Reason == engine.ErrStale && refusal.Held.Number == tok.Number() {
-		f.fail("somebody else wrote with the adopter's number: %v", err)
-	}
-	wg.Wait()
-}
-
 // deliver gives most workers an event, all at about the same time.
 func (f *fleet) deliver(r *rand.Rand) {
 	var wg sync.WaitGroup
@@ -178,8 +125,8 @@ func (f *fleet) deliver(r *rand.Rand) {
 			continue
 		}
 		e := &event{id: strconv.Itoa(len(f.events)), key: fleetKeys[r.IntN(4)/3]}
-		if open := f.events[f.purged:]; len(open) > 0 && r.IntN(3) == 0 {
-			e = oneOf(r, open...)
+		if len(f.events) > 0 && r.IntN(3) == 0 {
+			e = oneOf(r, f.events...)
 		} else {
 			f.events = append(f.events, e)
 		}
@@ -216,34 +163,13 @@ func (f *fleet) send(wg *sync.WaitGroup, r *rand.Rand, w *worker.Worker, e *even
 	})
 }
 
-// restore follows the manual, except that the workers are frozen instead of stopped, and get events
-// before the counter is reconciled.
-func (f *fleet) restore(r *rand.Rand, backup map[string]item, admin *issuer.DynamoDB) {
-	time.Sleep(20 * time.Minute)
-	f.table.restores, f.table.items, f.purged = f.table.restores+1, maps.Clone(backup), len(f.events)
-	f.deliver(r)
-	var highest int64
-	for _, key := range fleetKeys {
-		if held, err := engine.ParseRecord(f.mem.Newest(key).Metadata[engine.RecordKey]); err == nil {
-			highest = max(highest, held.Number)
-		}
-	}
-	_, err := admin.Reconcile(f.Context(), "s", issuer.ReconcileOptions{AtLeast: highest})
-	if err == nil {
-		_, err = f.open().Issue(f.Context(), "s")
-	}
-	if err != nil {
-		f.fail("after the repair: %v", err)
-	}
-}
-
 func (f *fleet) check() {
 	wrote := make(map[[8]byte]bool)
-	writers := slices.Concat(f.events, f.adopters)
+	writers := f.events
 	for _, key := range fleetKeys {
 		var last engine.Fence
 		var newest int64 // of the writers' own tokens, whatever their records say
-		for _, w := range f.mem.Written(key) {
+		for _, w := range writesOf(f.mem, key) {
 			if r, err := engine.ParseRecord(w.Metadata[engine.RecordKey]); err == nil {
 				if r.Fence().Compare(last) <= 0 {
 					f.fail("%s was written after %s", r.Fence(), last)
