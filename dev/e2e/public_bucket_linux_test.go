@@ -29,15 +29,15 @@ func TestPublicBucket(t *testing.T) {
 	p.do(15, refused, "put", "")
 	p.do(15, refused, "init", p.bucket)
 	p.run(t, 15, refused, "init", "--issuer", "dynamodb://"+p.bucket, "--scope", "named", "--exclusive", p.scope)
+	p.run(t, 15, refused, "init", "--issuer", "dynamodb://"+p.bucket, "--workers", "--scope", "thumbnails", p.url+"thumbnails/")
 	if _, err := client.HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: &p.bucket, Key: new(engine.ScopeKey("", "counters", p.name()))}); err == nil {
 		t.Error("a refused scope has a counter or a pointer")
 	}
 
-	// Scopes that exist, numbered scopes and the scopes of workers are not refused.
+	// Scopes that exist and numbered scopes are not refused.
 	existing.do(0, "", "init", "")
 	existing.do(0, "", "put", "")
 	p.in("site/").do(0, "", "put --number 1", "")
-	p.run(t, 0, "", "init", "--issuer", "dynamodb://"+p.bucket, "--workers", "--scope", "thumbnails", p.url+"thumbnails/")
 
 	// The manual's fix.
 	note := p.run(t, 0, "", "policy", p.url, "--role", "reader", "--for", "minio")
