@@ -111,7 +111,7 @@ func Destination(dst, key string) (string, error) {
 	default:
 		return dst, checkNotOwnOutput(dst)
 	}
-	base := key[strings.LastIndexByte(key, '/')+1:]
+	_, base, _ := strings.CutLast("/"+key, "/")
 	if _, err := fspath.Localize(base); err != nil || base == "." {
 		return "", usage.Errorf("the key %q does not end in a file name: give the name of the file to write", key)
 	}

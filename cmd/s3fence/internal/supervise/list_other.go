@@ -64,7 +64,8 @@ func programOf(pid int) string {
 // nameOf returns the short name of the program that a process runs, or "".
 func nameOf(pid int) string {
 	program := programOf(pid)
-	return program[strings.LastIndexByte(program, '/')+1:]
+	_, name, _ := strings.CutLast("/"+program, "/")
+	return name
 }
 
 // argumentsOf returns the words of a process's command line.
