@@ -36,7 +36,12 @@ func (cmd Command) ForWorker(err error) (hints []string) {
 // workerPolicy returns the arguments of policy for the Worker's role.
 func (cmd Command) workerPolicy() []string {
 	if _, ofURL := scopename.Bucket(cmd.ScopeName); !ofURL {
-		return []string{"--role", "writer", "--scope", cmd.ScopeName, cmd.target()}
+		top := scopename.Top(cmd.target())
+		prefixes := []string{top + "PREFIX/"} // the bucket's URL would let the role delete anywhere
+		if f := cmd.stateOf(cmd.Site, cmd.ScopeName, top).Exclusive; f != nil {
+			prefixes = prefixFlags(f, top)
+		}
+		return append([]string{"--role", "writer", "--scope", cmd.ScopeName}, prefixes...)
 	}
 	args := cmd.urlPolicy(s3text.Folder(cmd.target()), "writer")
 	if !slices.Contains(args, "--issuer") && !cmd.IssuerGiven { // the role can't read the pointer either
