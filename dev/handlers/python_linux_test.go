@@ -162,7 +162,7 @@ func TestPythonHints(t *testing.T) {
 	if !regexp.MustCompile(`\A.*\n.*s3fence init.*\n.*S3FENCE_ISSUER`).MatchString(noCounter) {
 		t.Error("the first hint must create the scope")
 	}
-	paste(strings.Replace(noCounter, "/PREFIX", "/out/", 1), `s3fence init .*`)
+	paste(strings.Replace(noCounter, "/PREFIX/", "/out/", 1), `s3fence init .*`)
 	f.succeeds(e)
 
 	for _, rule := range []string{"HEAD prefix=out/ times=all status=403", "PUT prefix=out/ times=all status=403"} {
