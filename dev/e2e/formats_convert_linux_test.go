@@ -44,7 +44,7 @@ func (at sampleServers) open(ts *testscript.TestScript) (store engine.Store, cou
 // the fence has been edited so that the wait is over.
 func (at sampleServers) convert(ts *testscript.TestScript, _ bool, args []string) {
 	argv := append([]string{"s3fence", "init", "--workers", "--yes", "--scope"}, args...)
-	first := stoppedAt("waiting [^\n]*conver", argv...)
+	first := stoppedAt("waiting up to", argv...)
 	_ = ts.Exec(first[0], first[1:]...) // the second run must succeed
 	at.endWait(ts, args[0])
 	ts.Check(ts.Exec(argv[0], argv[1:]...))

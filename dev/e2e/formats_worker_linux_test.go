@@ -23,10 +23,13 @@ import (
 func (at sampleServers) consume(ts *testscript.TestScript, _ bool, args []string) {
 	store, counters, done := at.open(ts)
 	defer done()
+	if inBucket, ok := counters.(*issuer.S3); ok {
+		counters = unrecorded{inBucket}
+	}
 	n, err := strconv.ParseInt(args[0], 10, 64)
 	ts.Check(err)
 	created := events.SecondsEpochTime{Time: time.Unix(1_780_000_000+n, 0)}
-	w := worker.New(front.Guard(vouched.Guard(store, nil)), unrecorded{counters}, "events", nil)
+	w := worker.New(front.Guard(vouched.Guard(store, nil)), counters, "events", nil)
 	report := func(res guard.Result, err error) error {
 		fmt.Fprintln(ts.Stdout(), res.Key, res.Outcome, err)
 		return err
@@ -50,8 +53,8 @@ func (at sampleServers) consume(ts *testscript.TestScript, _ bool, args []string
 	ts.Check(err)
 }
 
-// unrecorded gives each delivery a new token, so that it needs no table.
-type unrecorded struct{ issuer.ExclusiveIssuer }
+// unrecorded gives each delivery a new token, because a counter in a bucket records no events.
+type unrecorded struct{ *issuer.S3 }
 
 func (u unrecorded) IssueFor(ctx context.Context, scope, _ string) (engine.Token, error) {
 	return u.Issue(ctx, scope)

@@ -43,6 +43,9 @@ func TestConversion(t *testing.T) {
 	}
 }
 
+// maxSteps ends the search for further steps, even if -run selects only some.
+const maxSteps = 40
+
 // The conversion is killed after each request that changes something, before it gets the response, until it has deleted
 // two tombstones. The embedded store has no requests, so there it is killed only during its wait.
 func TestKilledConversion(t *testing.T) {
@@ -50,7 +53,7 @@ func TestKilledConversion(t *testing.T) {
 	for _, u := range []setUp{setUps[0], setUps[3], setUps[4]} {
 		t.Run(u.name, func(t *testing.T) {
 			t.Parallel()
-			for n, last := 1, false; !last && !t.Failed(); n++ {
+			for n, last := 1, false; !last && n <= maxSteps; n++ {
 				t.Run(fmt.Sprint("step ", n), func(t *testing.T) {
 					last = true // even if the subtest fails
 					h := writeHistory(newSite(t, u))
@@ -69,6 +72,9 @@ func TestKilledConversion(t *testing.T) {
 					h.convert(never)
 					h.checkConverted()
 					last = deletes >= 2 || u.issuer == "embedded"
+					if !last && n == maxSteps {
+						t.Error("the conversion has further steps")
+					}
 				})
 			}
 		})
