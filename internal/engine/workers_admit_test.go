@@ -131,6 +131,7 @@ func TestWorkerOfAnotherCounter(t *testing.T) {
 		e.is(errorOf(e.g.MakeWorkers(e.Context(), workersScope, o)), nil)
 		e.refusedWhole(e.write(1, "A"), engine.Refusal{
 			Reason: engine.ErrIssuerMismatch, Key: outputKey, URL: outputURL, Offered: e.record(1, engine.Live), Claim: floorRecord(o.Issuer, 1),
+			Cures: []engine.Cure{{Kind: engine.CureOtherIssuer}, {Kind: engine.CureReconcileGone, Scope: workersScope, Issuer: o.Issuer}},
 		})
 	})
 }

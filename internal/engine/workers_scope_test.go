@@ -168,6 +168,8 @@ func TestAwaitKeys(t *testing.T) {
 			e.deeplyEqual(wantRefusal(e.T, err, engine.ErrLeaseHeld).PossibleFrom, until)
 		}
 		e.deeplyEqual(len(waits), 0)
+		hinted := wantRefusal(e.T, write(e.Context(), 3, engine.Options{AwaitKeys: true, NoWait: true}, false), engine.ErrLeaseHeld)
+		e.deeplyEqual(hinted.Cures, []engine.Cure{{Kind: engine.CureWriteLater, Until: until}})
 		e.is(write(e.within(10*time.Second), 3, awaits, false), context.DeadlineExceeded)
 		e.is(write(e.Context(), 3, awaits, false), nil)
 		if late := time.Since(until); late < 0 || late > 2*time.Second || len(waits) != 2 || !waits[1].Until.Equal(until) {

@@ -6,12 +6,8 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// A WorkerScope is the scope of a worker.Worker that was given a URL. It takes the place of the issuer and the scope's name.
+// A WorkerScope opens the scope of a worker.Worker that has no issuer.
 type WorkerScope interface {
-	// ParseInputs returns the bucket and the key prefix of the inputs at url, if the workers can follow their changes.
-	ParseInputs(url string) (bucket, prefix string, err error)
-	// ShowURL replaces the scope's internal name in the text of err.
-	ShowURL(err error) error
 	// Open returns the source of the scope's tokens. Only its first call normally sends requests.
 	Open(ctx context.Context) (*engine.SharedScope, error)
 }
@@ -19,8 +15,10 @@ type WorkerScope interface {
 // WorkerFields is the private field of a worker.Worker.
 type WorkerFields struct {
 	Pace Pace
-	// Scope is nil for a named scope.
+	// Scope is nil if the worker opens its scope with its issuer.
 	Scope WorkerScope
+	// AroundIssue, unless nil, surrounds each request for a token.
+	AroundIssue func(ctx context.Context, issue func() (engine.Token, error)) (engine.Token, error)
 }
 
 // A Pace divides an invocation's time among the messages of a standard

@@ -2,8 +2,6 @@ package scope
 
 import (
 	"context"
-	"fmt"
-	"strings"
 	"sync"
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
@@ -12,7 +10,6 @@ import (
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/store/pointer"
 	"github.com/s3fence/s3fence/internal/store/s3text"
-	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
 // Workers opens the shared scope that owns a prefix. It finds the scope at its first use, and again once that scope
@@ -38,28 +35,6 @@ func NewWorkers(ctx context.Context, at site.Site, url string) (*Workers, error)
 	}
 	g, err := at.For(scopename.Of(url)).ReadingGuard(ctx, bucketOf(url)) // workers have no permits to release
 	return &Workers{URL: url, Guard: g, at: at, opening: make(chan struct{}, 1)}, err
-}
-
-// ParseInputs implements [front.WorkerScope]. It refuses a prefix that no key would match, since every event would be skipped.
-func (w *Workers) ParseInputs(url string) (bucket, prefix string, err error) {
-	if strings.Contains(url, "*") {
-		return "", "", invalid("the inputs %q are a prefix, which has no wildcards: choose among the keys in the handler", url)
-	}
-	if url, err = Folder(url); err != nil {
-		return "", "", fmt.Errorf("the inputs: %w", err)
-	}
-	if scopename.Overlap(url, w.URL) {
-		return "", "", invalid("the inputs %s overlap the outputs %s, so the function would trigger itself: give each its own prefix", url, w.URL)
-	}
-	return s3text.ParseURL(url)
-}
-
-// ShowURL implements [front.WorkerScope].
-func (w *Workers) ShowURL(err error) error {
-	if text := scopename.Show(err.Error(), w.URL); text != err.Error() {
-		return sdkerr.Worded(text, err)
-	}
-	return err
 }
 
 // Open implements [front.WorkerScope].

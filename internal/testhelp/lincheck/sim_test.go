@@ -507,6 +507,6 @@ func simulate(t *testing.T, seed uint64, sub subject) *run {
 // which changes nothing, and counts once.
 func writesOf(mem *mems3.Store, key string) []mems3.Written {
 	return slices.CompactFunc(slices.Clone(mem.Written(key)), func(a, b mems3.Written) bool {
-		return a.ETag == b.ETag && maps.Equal(a.Metadata, b.Metadata) && bytes.Equal(a.Body, b.Body)
+		return maps.Equal(a.Metadata, b.Metadata) && bytes.Equal(a.Body, b.Body)
 	})
 }
