@@ -19,7 +19,7 @@ func TestStatusPrefersItsURLToTheVariable(t *testing.T) {
 		}
 		run("s3://data/a/", "init")
 		run("named", "init --exclusive s3://data/named/ --root s3://state")
-		run("shared", "init")
+		run("shared", "init --workers s3://data/uploads/")
 		for _, tt := range []struct {
 			scope, url string
 			unrelated  bool

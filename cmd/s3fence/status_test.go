@@ -21,7 +21,7 @@ func TestStatusSumsUpManyScopes(t *testing.T) {
 		l.exits(0, "status s3://data", "idle/0/: exclusive", "idle/19/: exclusive", "21 left scopes")
 		upload("s3://data/idle/20")
 
-		l.exits(0, "init --scope events s3://data")
+		l.exits(0, "init --workers --scope events s3://data/events/")
 		held, err := l.ownAt("s3://data/z/held")
 		l.must(err)
 		defer held.Close()
