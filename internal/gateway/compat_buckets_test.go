@@ -41,7 +41,7 @@ var bucketCases = []compatCase{
 		_, err := c.PutBucketTagging(c.t.Context(), &s3.PutBucketTaggingInput{Bucket: c.bucket, Tagging: &types.Tagging{TagSet: []types.Tag{{Key: aws.String("a"), Value: aws.String("b")}}}})
 		return said(err)
 	}},
-	{name: "test_get_tags_acl_public, test_put_obj_tagging", differs: changesBucket, do: func(c *compatClient) string {
+	{name: "test_get_tags_acl_public, test_put_obj_tagging", do: func(c *compatClient) string {
 		c.put("k", "x")
 		_, err := c.PutObjectTagging(c.t.Context(), &s3.PutObjectTaggingInput{Bucket: c.bucket, Key: c.key("k"), Tagging: &types.Tagging{TagSet: []types.Tag{{Key: aws.String("a"), Value: aws.String("b")}}}})
 		return steps(said(err), c.tags("k"))

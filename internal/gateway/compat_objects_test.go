@@ -86,7 +86,7 @@ var objectCases = []compatCase{
 		match := func(in *s3.PutObjectInput) { in.IfMatch = etag }
 		return steps(c.put("k", "zar", match), c.get("k"), c.put("k", "late", match), c.get("k"))
 	}},
-	{name: "test_put_object_ifmatch_nonexisted_failed", differs: "the condition does not hold, whatever is there", do: func(c *compatClient) string {
+	{name: "test_put_object_ifmatch_nonexisted_failed", do: func(c *compatClient) string {
 		return steps(c.put("none", "bar", func(in *s3.PutObjectInput) { in.IfMatch = aws.String(`"ABCORZ"`) }), c.get("none"))
 	}},
 	{name: "test_put_object_ifmatch_overwrite_existed_good", do: func(c *compatClient) string {
@@ -125,7 +125,7 @@ var objectCases = []compatCase{
 		return steps(kept, fmt.Sprint(a.Metadata, *a.ContentType), replaced, fmt.Sprint(b.Metadata, *b.ContentType))
 	}},
 	{name: "test_object_copy_to_itself", do: func(c *compatClient) string { c.put("k", "bar"); return steps(c.copy("k", "k"), c.get("k")) }},
-	{name: "test_object_copy_to_itself_with_metadata", differs: "in a shared scope, identical content gets the ETag of a multipart upload, so the MD5 goes into the metadata", do: func(c *compatClient) string {
+	{name: "test_object_copy_to_itself_with_metadata", do: func(c *compatClient) string {
 		c.put("k", "bar")
 		said := c.copy("k", "k", func(in *s3.CopyObjectInput) {
 			in.MetadataDirective, in.Metadata = "REPLACE", map[string]string{"foo": "bar"}
@@ -136,7 +136,7 @@ var objectCases = []compatCase{
 	{name: "test_object_copy_bucket_not_found", do: func(c *compatClient) string {
 		return c.copy("k", "k2", func(in *s3.CopyObjectInput) { in.CopySource = aws.String("no-such-bucket/k") })
 	}},
-	{name: "test_object_copy_canned_acl", differs: "an ACL opens the object to others; the guard writes none", do: func(c *compatClient) string {
+	{name: "test_object_copy_canned_acl", do: func(c *compatClient) string {
 		c.put("k", "bar")
 		return c.copy("k", "k2", func(in *s3.CopyObjectInput) { in.ACL = types.ObjectCannedACLPublicRead })
 	}},

@@ -13,7 +13,7 @@ const minPart = 5 << 20
 
 // uploadCases cover multipart uploads.
 var uploadCases = []compatCase{
-	{name: "test_multipart_upload", differs: "where ETags can come back, the store reassembles the object from different parts", do: func(c *compatClient) string {
+	{name: "test_multipart_upload", do: func(c *compatClient) string {
 		u := c.begin("k", func(in *s3.CreateMultipartUploadInput) {
 			in.ContentType, in.Metadata = aws.String("text/bla"), map[string]string{"foo": "bar"}
 		})
@@ -87,7 +87,7 @@ var uploadCases = []compatCase{
 		}
 		return steps(all...)
 	}},
-	{name: "test_multipart_get_part", differs: "where ETags can come back, the store reassembles the object from different parts", do: func(c *compatClient) string {
+	{name: "test_multipart_get_part", do: func(c *compatClient) string {
 		u := c.begin("k")
 		u.complete(u.part(1, strings.Repeat("a", minPart)), u.part(2, "end"))
 		part := func(n int32) string { return c.get("k", func(in *s3.GetObjectInput) { in.PartNumber = &n }) }

@@ -175,3 +175,16 @@ func TestLateUploadsAreAborted(t *testing.T) {
 		})
 	}
 }
+
+// A gateway that starts with a fenced-out token has no session, and tells its programs why.
+func TestStoppedWithoutAScope(t *testing.T) {
+	w := localFixture(t)
+	w.plain(t, "k", "data")
+	o := w.reader(t)
+	refused(t, o.writes("k"), "AccessDenied", "no fencing token")
+	must(t, o.gateway.Stop(t.Context(), engine.ErrLeaseLost))
+	for _, key := range []string{"k", "-k"} {
+		refused(t, o.writes(key), "PreconditionFailed", "lease lost")
+	}
+	o.holds("k", "data")
+}
