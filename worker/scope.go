@@ -29,18 +29,13 @@ func (w *Worker) open(ctx context.Context) (*engine.SharedScope, error) {
 	return w.g.OpenShared(ctx, w.iss, w.scope)
 }
 
-// A checkedScope is a front.WorkerScope that surrounds each request for a token with checks, as that of the Python binding does.
-type checkedScope interface {
-	Take(ctx context.Context, issue func() (guard.Token, error)) (guard.Token, error)
-}
-
 // takeToken opens the scope, and returns the token that issue takes there.
 func (w *Worker) takeToken(ctx context.Context, issue func(*engine.SharedScope) (guard.Token, error)) (tok guard.Token, err error) {
 	s, err := w.open(ctx)
-	switch checked, ok := private.Field(w).Scope.(checkedScope); {
+	switch around := private.Field(w).AroundIssue; {
 	case err != nil:
-	case ok:
-		tok, err = checked.Take(ctx, func() (guard.Token, error) { return issue(s) })
+	case around != nil:
+		tok, err = around(ctx, func() (guard.Token, error) { return issue(s) })
 	default:
 		tok, err = issue(s)
 	}

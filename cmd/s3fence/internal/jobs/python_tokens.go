@@ -6,7 +6,6 @@ import (
 	"context"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/site"
 )
 
@@ -17,8 +16,8 @@ type tokenChecks struct {
 	issued     func(engine.Token) // is called with each token
 }
 
-// Take is called by the worker, for each of its tokens.
-func (c tokenChecks) Take(ctx context.Context, issue func() (engine.Token, error)) (engine.Token, error) {
+// take is [front.WorkerFields.AroundIssue].
+func (c tokenChecks) take(ctx context.Context, issue func() (engine.Token, error)) (engine.Token, error) {
 	if err := c.checkOuter(ctx); err != nil {
 		return engine.Token{}, err
 	}
@@ -33,16 +32,8 @@ func (c tokenChecks) Take(ctx context.Context, issue func() (engine.Token, error
 	return tok, nil
 }
 
-// A checkedScope is the scope of a Worker, with the checks of its tokens.
-type checkedScope struct {
-	front.WorkerScope
-	tokenChecks
-}
-
 // A namedScope opens its issuer at its first use, and so within an invocation's deadline.
 type namedScope struct {
-	front.WorkerScope
-
 	name  string
 	site  site.Site
 	guard *engine.Guard

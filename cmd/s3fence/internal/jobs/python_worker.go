@@ -82,7 +82,8 @@ func (h *Host) openWorker(ctx context.Context, url string, o *worker.Options) (*
 		return nil, err
 	}
 	w := worker.New(front.Guard(workers.Guard), nil, workers.URL, o)
-	private.Field(w).Scope = checkedScope{workers, h.checksOfTokens(ctx, at, scopename.Of(workers.URL), workers.Guard)}
+	private.Field(w).Scope = workers
+	private.Field(w).AroundIssue = h.checksOfTokens(ctx, at, scopename.Of(workers.URL), workers.Guard).take
 	return w, nil
 }
 
@@ -103,7 +104,8 @@ func (h *Host) openNamedWorker(ctx context.Context, at site.Site, url string, o 
 		return nil, err
 	}
 	w := worker.New(front.Guard(g), nil, name, o)
-	private.Field(w).Scope = checkedScope{namedScope{name: name, site: at, guard: g}, h.checksOfTokens(ctx, at, name, g)}
+	private.Field(w).Scope = namedScope{name: name, site: at, guard: g}
+	private.Field(w).AroundIssue = h.checksOfTokens(ctx, at, name, g).take
 	return w, nil
 }
 
