@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 )
 
@@ -56,7 +57,13 @@ func (g *Guard) MakeWorkers(ctx context.Context, scope string, o WorkersOptions)
 			return false, CheckLeft(f.Claim())
 		case f.inRepair(): // this floor would admit the tokens from before the repair
 			return false, f.Unfinished()
-		case f.carried > 0:
+		case f.Number == 0: // another call may have listed prefixes, and then have failed its check or been interrupted
+			unchecked := slices.DeleteFunc(slices.Clone(f.Owns), func(url string) bool { return slices.Contains(o.Owns, url) })
+			if err := h.checkAlone(ctx, unchecked, anyOverlap); err != nil {
+				return false, err
+			}
+		}
+		if f.carried > 0 {
 			f.quietAfter(f.Date.Add(h.workersWait()), "its writers from before the conversion")
 		}
 		f.Number = floor
