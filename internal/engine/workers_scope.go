@@ -160,7 +160,10 @@ func (s *SharedScope) take(f *ExclusiveScope, issue func() (Token, error)) (Toke
 		s.NoteRollback(err)
 	case ReasonOf(err) != "":
 		s.refused.Store(true)
+	default:
+		return Token{}, err
 	}
+	s.verified.Store(nil) // the items may be lost too, so earlier tokens must not write either
 	return Token{}, err
 }
 
