@@ -40,8 +40,8 @@ func (g *Guard) Move(ctx context.Context, tok Token, key, source string, opts *M
 	if err := (&call{g: from}).unannotated(ctx, source, ""); err != nil {
 		return copied, deleted, err
 	}
-	remove := DeleteOptions{Sequence: o.Sequence, IfETag: info.ETag, DryRun: true}
-	if _, err := from.Delete(ctx, tok, source, &remove); ReasonOf(err) != "" {
+	remove := DeleteOptions{Sequence: o.Sequence, IfETag: info.ETag, DryRun: o.DryRun}
+	if err := from.rehearseDelete(ctx, tok, source, remove); ReasonOf(err) != "" {
 		g.noteRepeat(ctx, tok, key, o.PutOptions, err)
 		return copied, deleted, err
 	}
@@ -60,7 +60,6 @@ func (g *Guard) Move(ctx context.Context, tok Token, key, source string, opts *M
 			return copied, deleted, err
 		}
 	}
-	remove.DryRun = o.DryRun
 	deleted, err = from.Delete(ctx, tok, source, &remove)
 	return copied, deleted, err
 }
