@@ -31,6 +31,9 @@ type Deletion struct {
 // LastDelete returns the delete that stands in for the missing object at key. No token below its number can ever write
 // the key. The result is nil if there is an object, if no delete is recorded, or if a write has come between the reads.
 func (s *SharedScope) LastDelete(ctx context.Context, key string) (*Deletion, error) {
+	if !s.Fence().Covers(s.g.store.URL(key)) { // in a URL scope, the same key in another bucket has the same item
+		return nil, nil
+	}
 	if err := s.verifyCounter(ctx, s.Fence()); err != nil {
 		return nil, err
 	}
