@@ -119,7 +119,7 @@ func initExclusive(ctx context.Context, g *engine.Guard, iss ExclusiveIssuer, sc
 	for _, p := range places {
 		// A prefix that is added later needs a signpost only if the scope was once shared. That
 		// is not recorded, so try to write one, and ignore a denial.
-		if added := fence != nil && !slices.Contains(fence.Owns, p.g.Store().URL(p.prefix)); err == nil && (r.Converted || (added && c.Number > 0)) {
+		if added := fence != nil && !slices.Contains(fence.Owns, p.g.Store().URL(p.prefix)); err == nil && p.hasOwnFence(g.Home()) && (r.Converted || (added && c.Number > 0)) {
 			if err = p.signpost(ctx, g.Home(), scope, c.Issuer, math.MaxInt64); !r.Converted && errors.Is(err, guard.ErrDenied) {
 				err = nil
 			}

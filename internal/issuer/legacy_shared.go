@@ -29,15 +29,21 @@ func (s *sharedInit) readOldClaims(ctx context.Context, root engine.ScopeState) 
 		claims = append(claims, root.Claim)
 	}
 	for _, p := range s.places {
-		if !p.hasOwnFence(s.g.Home()) {
+		// Until the counter has recorded it, a root under a prefix may not be the one that the old writers have used.
+		expected := p.hasOwnFence(s.g.Home())
+		if !expected && (c.Home != "" || s.g.Home() == p.g.Store().URL("")) {
 			continue
 		}
 		info, err := p.g.Stat(ctx, engine.ScopeFenceKey("", s.scope))
-		if err != nil && !errors.Is(err, guard.ErrNotFound) {
+		absent := errors.Is(err, guard.ErrNotFound) || (!expected && errors.Is(err, guard.ErrDenied))
+		if err != nil && !absent {
 			return fmt.Errorf("look for an old fence of scope %s: %w", s.scope, err)
 		}
 		if !engine.IsExclusiveFence(info.Metadata) { // that would be another scope's, and the check for overlaps reads it
 			claims = append(claims, info.Record)
+		}
+		if expected || !absent {
+			s.oldFences = append(s.oldFences, p)
 		}
 	}
 
@@ -55,10 +61,10 @@ func (s *sharedInit) readOldClaims(ctx context.Context, root engine.ScopeState) 
 
 // putSignposts stops the old tokens in the buckets that have no current fence.
 func (s *sharedInit) putSignposts(ctx context.Context) error {
-	for _, p := range s.places {
-		if s.carried == 0 {
-			break
-		}
+	if s.carried == 0 {
+		return nil
+	}
+	for _, p := range s.oldFences {
 		if err := p.signpost(ctx, s.g.Home(), s.scope, s.counter.Issuer, s.carried); err != nil {
 			return err
 		}

@@ -255,3 +255,41 @@ func TestInitSharedAsksAboutOtherScopes(t *testing.T) {
 		w.puts(w.issue("uploads"), one, "out/live", nil)
 	})
 }
+
+func TestConversionUnderAnotherRootKeepsTheClaim(t *testing.T) {
+	withEachIssuer(t, func(w *world) {
+		old := w.unconverted()
+		o := w.guard(one).Options()
+		o.Root = "meta/"
+		made, err := issuer.InitShared(w.Context(), engine.New(w.store(one), &o), w.open(), "uploads", w.options(out))
+		w.must(err)
+		if made.Fence.Number != 3 {
+			w.Errorf("the floor is %d", made.Fence.Number)
+		}
+		signpost, err := w.guard(one).Stat(w.Context(), engine.ScopeFenceKey("", "uploads"))
+		if err != nil || signpost.Record.Issuer == old[1].Issuer() {
+			w.Errorf("the old fence still admits old tokens: %+v, %v", signpost.Record, err)
+		}
+	})
+}
+
+func TestConversionIsFinishedForOmittedPrefixes(t *testing.T) {
+	withEachIssuer(t, func(w *world) {
+		old := w.unconverted()
+		fences := 0
+		w.onStep(func(what string, apply func() error) error {
+			if strings.HasPrefix(what, "put ") && strings.Contains(what, "/scopes/") {
+				if fences++; fences > 1 {
+					return engine.ErrDenied
+				}
+			}
+			return apply()
+		})
+		if _, err := w.init("uploads", w.options(out, wholeTwo)); err == nil {
+			w.Fatal("the conversion was not interrupted")
+		}
+		w.onStep(nil)
+		w.mustInit("uploads", out)
+		w.isConverted(old)
+	})
+}

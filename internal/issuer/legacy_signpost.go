@@ -23,9 +23,6 @@ func (p place) hasOwnFence(home string) bool {
 
 // signpost replaces such a fence with one that refuses all old tokens. It fails if that would lose a claim above carried.
 func (p place) signpost(ctx context.Context, home, scope string, id guard.IssuerID, carried int64) error {
-	if !p.hasOwnFence(home) {
-		return nil
-	}
 	store := p.g.Store()
 	key := engine.ScopeFenceKey("", scope)
 	nonce, err := p.g.NewWriteID()

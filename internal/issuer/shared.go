@@ -103,6 +103,8 @@ type sharedInit struct {
 	existing *engine.ExclusiveScope
 	// carried is as in [engine.WorkersOptions].
 	carried int64
+	// oldFences are the places whose buckets may have an old fence at their top level, besides the one under the root.
+	oldFences []place
 
 	result SharedScope
 }
@@ -171,7 +173,22 @@ func (s *sharedInit) read(ctx context.Context) error {
 	case state.Issuer != (guard.IssuerID{}) && c == (Counter{}):
 		return s.withoutCounter(ctx, state.URL)
 	}
+	if err := s.addUnfinished(ctx); err != nil {
+		return err
+	}
 	return s.readOldClaims(ctx, state)
+}
+
+// addUnfinished adds the prefixes of an interrupted call, which have not been through all the steps.
+func (s *sharedInit) addUnfinished(ctx context.Context) (err error) {
+	if s.existing == nil || s.existing.Number != 0 || s.FirstUse {
+		return nil
+	}
+	omitted := slices.DeleteFunc(slices.Clone(s.existing.Owns), func(url string) bool { return slices.Contains(s.Owns, url) })
+	s.Owns = slices.Concat(s.Owns, omitted)
+	s.shape.Owns = s.Owns
+	s.places, err = s.shape.places(ctx, s.g)
+	return err
 }
 
 // readCounter reads the counter. If a pointer names it, s.iss becomes the issuer of that counter.
