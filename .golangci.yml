@@ -95,7 +95,6 @@ linters:
             - github.com/s3fence/s3fence/internal/base/
             - github.com/s3fence/s3fence/internal/engine
             - github.com/s3fence/s3fence/internal/front
-            - github.com/s3fence/s3fence/issuer/position
             - github.com/aws/aws-lambda-go
         # Folders, on top of the guard alone: the caller chooses the store.
         dirsync:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -19,7 +20,6 @@ import (
 	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
-	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 )
 
 // everyCall returns the errors of the calls that a program can make with o and ctx. g is another Guard of the bucket.
@@ -109,11 +109,11 @@ func TestOwnTakesALeaseThatIsReleasedWhileItWatches(t *testing.T) {
 
 func TestOwnGivesUpOnASilentStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		dial := bubble.Serve(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-t.Context().Done() }))
+		server := httptest.NewTestServer(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-t.Context().Done() }))
 		client := s3.New(s3.Options{
 			Region: "us-east-1", BaseEndpoint: new("http://minio.test"), UsePathStyle: true,
 			Credentials: credentials.NewStaticCredentialsProvider("key", "secret", ""),
-			HTTPClient:  &http.Client{Transport: &http.Transport{DialContext: dial}},
+			HTTPClient:  server.Client(),
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		defer cancel()

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
@@ -16,7 +17,6 @@ import (
 	miniocredentials "github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -84,7 +84,7 @@ const hostOfAWS, otherHost = "s3.us-east-1.amazonaws.com", "minio.test"
 
 func openPlainBucket(t *testing.T, sdk, host, name string) (engine.Store, *plainBucket) {
 	b := &plainBucket{headers: map[string]http.Header{}, bodies: map[string][]byte{}}
-	transport := &http.Transport{DialContext: bubble.Serve(t, b)}
+	transport := httptest.NewTestServer(t, b).Client().Transport
 	if sdk == "aws" {
 		return s3store.NewAWSAdapter(s3.New(sdkClient("http://"+host).Options(), func(o *s3.Options) {
 			o.HTTPClient = &http.Client{Transport: transport}

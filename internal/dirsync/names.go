@@ -3,6 +3,7 @@ package dirsync
 import (
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -51,7 +52,8 @@ func (n *names) below(key string) (name string, folder bool) {
 	}
 	name, ok := strings.CutPrefix(key, n.prefix)
 	if !ok {
-		return key[strings.LastIndexByte(key, '/')+1:], false
+		_, name = path.Split(key)
+		return name, false
 	}
 	return strings.CutSuffix(name, "/")
 }

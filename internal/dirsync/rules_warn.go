@@ -3,6 +3,7 @@ package dirsync
 import (
 	"context"
 	"log/slog"
+	"path"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -97,5 +98,6 @@ func sharedFolder(a, b string) string {
 	for n < min(len(a), len(b)) && a[n] == b[n] {
 		n++
 	}
-	return a[:strings.LastIndexByte(a[:n], '/')+1]
+	parent, _ := path.Split(a[:n])
+	return parent
 }

@@ -22,7 +22,7 @@ func Unconverted(scope string, id IssuerID) *Refusal {
 	r := &Refusal{Reason: ErrIssuerRefuses, URL: "scope " + scope, Cause: ErrUnconverted}
 	if id.Numbered() {
 		r.Detail = "it is numbered and owns no prefix; end its writers, run s3fence leave --scope " + scope +
-			" PREFIX, and then use the URL of that prefix as the scope; see docs/convert.md"
+			" PREFIX, and then s3fence init --numbered --scope PREFIX, and use that URL as the scope; see docs/convert.md"
 		return r
 	}
 	r.Detail = "it owns no prefix yet; end its old writers, and then run: s3fence init --workers --scope " + scope +

@@ -94,7 +94,7 @@ func (g *Guard) openFound(found foundScope, as string) (*SharedScope, error) {
 }
 
 func errOwnIssuer(scope string) error {
-	return fmt.Errorf("%w: the issuer can't keep the key items of shared scope %s: pass one of s3fence's issuers, or a wrapper that embeds one",
+	return fmt.Errorf("%w: the issuer can't keep the key items of shared scope %s: pass one of s3fence's issuers, or a struct that embeds its pointer",
 		ErrUnsupported, scope)
 }
 

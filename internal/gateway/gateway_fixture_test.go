@@ -227,7 +227,7 @@ func (w *gatewayFixture) inBubble(t *testing.T) *owner {
 	t.Helper()
 	o := w.unserved(t)
 	o.url = bubble.URL
-	o.sender = &http.Client{Transport: &http.Transport{DialContext: bubble.Serve(t, o.gateway)}}
+	o.sender = httptest.NewTestServer(t, o.gateway).Client()
 	o.Client = s3.New(o.client(o.key).Options(), func(options *s3.Options) { options.HTTPClient = o.sender })
 	return o
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
@@ -20,7 +21,6 @@ import (
 	"github.com/s3fence/s3fence/internal/base/private"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/issuer"
-	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 )
 
 // anyAnswer has the fields of every operation's answer.
@@ -31,13 +31,13 @@ const anyAnswer = `{
 
 // clientOf returns a client that reaches serve only through its own HTTP client.
 func clientOf(t *testing.T, serve http.HandlerFunc) *dynamodb.Client {
-	dial := bubble.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewTestServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
 		serve(w, r)
 	}))
 	return dynamodb.New(dynamodb.Options{
 		Region: "us-east-1", BaseEndpoint: aws.String("http://127.0.0.1:1"), Credentials: aws.AnonymousCredentials{},
-		HTTPClient: &http.Client{Transport: &http.Transport{DialContext: dial}},
+		HTTPClient: server.Client(),
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -66,7 +67,7 @@ func TestPatience(t *testing.T) {
 				p := site.NewRetryBudget(slog.New(slog.NewTextHandler(&log, nil)))
 				tt.set(p)
 				begun := time.Now()
-				dial := bubble.Serve(t, http.NotFoundHandler())
+				dial := httptest.NewTestServer(t, http.NotFoundHandler()).Client().Transport.(*http.Transport).DialContext
 				g := guardOver(&http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 					if time.Since(begun) < tt.lasts {
 						return nil, tt.fault

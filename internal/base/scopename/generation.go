@@ -1,6 +1,7 @@
 package scopename
 
 import (
+	"path"
 	"regexp"
 	"strconv"
 	"strings"
@@ -51,7 +52,8 @@ func Generation(name, url string) int {
 // URL. For a name that is not derived from one, it returns 0.
 func Lineage(name string) (lineage string, generation int) {
 	rest, ok := afterReserved(name)
-	hashAt := strings.LastIndex(rest, "/") + 1
+	parent, _ := path.Split(rest)
+	hashAt := len(parent)
 	if !ok || len(rest) < hashAt+laterHash {
 		return "", 0
 	}

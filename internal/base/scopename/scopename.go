@@ -10,6 +10,7 @@ import (
 	"crypto/sha256"
 	"encoding/base32"
 	"iter"
+	"path"
 	"strings"
 )
 
@@ -101,7 +102,8 @@ func URL(name, inside string) (url string, ok bool) {
 	if !ok {
 		return "", false
 	}
-	if url = "s3://" + rest[:strings.LastIndex(rest, "/")+1]; Generation(name, url) > 0 {
+	parent, _ := path.Split(rest)
+	if url = "s3://" + parent; Generation(name, url) > 0 {
 		return url, true
 	}
 	for url := range Folders(inside + "/") {

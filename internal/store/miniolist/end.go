@@ -13,6 +13,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"path"
 	"slices"
 	"strings"
 
@@ -130,7 +131,7 @@ func (c continuation) rest(ctx context.Context, o engine.ListOptions) error {
 	o.FirstPage = 0
 	for {
 		inner := o
-		inner.Prefix = o.StartAfter[:strings.LastIndexByte(o.StartAfter, '/')+1]
+		inner.Prefix, _ = path.Split(o.StartAfter)
 		if len(inner.Prefix) <= len(o.Prefix) {
 			return c.pass(ctx, o, false)
 		}

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"path"
 	"slices"
-	"strings"
 
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/engine"
@@ -51,7 +51,7 @@ func unlessUnreadable(err error) error {
 func CheckWrites(ctx context.Context, g *engine.Guard, keys iter.Seq[string]) error {
 	siblings := map[string][]string{}
 	for key := range keys {
-		parent := key[:strings.LastIndexByte(key, '/')+1]
+		parent, _ := path.Split(key)
 		siblings[parent] = append(siblings[parent], key)
 	}
 	ctx, cancel := context.WithCancel(ctx)

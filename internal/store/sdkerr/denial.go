@@ -3,6 +3,7 @@ package sdkerr
 import (
 	"cmp"
 	"errors"
+	"path"
 	"regexp"
 	"strings"
 
@@ -71,5 +72,6 @@ func IsDenial(err error) bool {
 // PolicyPrefix returns the URL whose policy the owner of a file needs: that of its parent prefix. A policy
 // allows writes only below its URL, and covers the scopes there.
 func PolicyPrefix(file string) string {
-	return file[:strings.LastIndex(strings.TrimSuffix(file, "/"), "/")+1]
+	parent, _ := path.Split(strings.TrimSuffix(file, "/"))
+	return parent
 }

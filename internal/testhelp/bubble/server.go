@@ -14,7 +14,8 @@ import (
 const URL = "http://127.0.0.1"
 
 // Serve starts an HTTP server inside the caller's bubble, and returns a transport's DialContext that
-// reaches it. Its connections stay in memory, and their deadlines follow the fake clock.
+// reaches it. Use it only for tests of stalled or closed connections, and [net/http/httptest.NewTestServer] otherwise.
+// Its connections have no buffer, so a sender blocks until the server reads.
 func Serve(t *testing.T, h http.Handler) func(ctx context.Context, network, address string) (net.Conn, error) {
 	l, dial := Listen()
 	s := &http.Server{Handler: h, ReadHeaderTimeout: time.Hour}

@@ -55,13 +55,13 @@ func TestWhichUnsignedRequestsAreRelayed(t *testing.T) {
 // A call such as Lambda's Invoke may take as long as the job's client allows.
 func TestRelayWaitsForSlowServices(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		dial := bubble.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		server := httptest.NewTestServer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			time.Sleep(15 * time.Minute)
 			w.Header().Set("Connection", "close")
 			w.WriteHeader(http.StatusTeapot)
 		}))
 		client := awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) {
-			t.DialContext = dial
+			t.DialContext = server.Client().Transport.(*http.Transport).DialContext
 			t.ResponseHeaderTimeout = time.Minute
 		})
 		relay, err := relayOthers(&Env{"AWS_ENDPOINT_URL=" + bubble.URL}, Options{Config: aws.Config{HTTPClient: client}, Log: slog.New(slog.DiscardHandler)})

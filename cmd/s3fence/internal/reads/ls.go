@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path"
 	"strings"
 	"time"
 
@@ -71,7 +72,8 @@ func runLs(ctx context.Context, rd *Reader, url string, recursive, all bool) err
 	hide := 0 // how much of each key is not shown
 	if !recursive {
 		o.Delimiter = "/"
-		hide = strings.LastIndexByte(prefix, '/') + 1
+		parent, _ := path.Split(prefix)
+		hide = len(parent)
 	}
 	headings := ""
 	if !rd.out.Quiet && console.IsTerminal(rd.out.Stdout) {
