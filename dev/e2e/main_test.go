@@ -153,6 +153,7 @@ func runIn(t *testing.T, env map[string]string, args ...string) (code int, stdou
 	}
 	cmd := exec.CommandContext(t.Context(), name, args...)
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(kv string) bool { return strings.HasPrefix(kv, "S3FENCE_") })
+	cmd.Env = append(cmd.Env, "HTTPS_PROXY=http://127.0.0.1:1") // a default endpoint must not lead to AWS; loopback uses no proxy
 	cmd.Env = append(cmd.Env, "AWS_EC2_METADATA_DISABLED=true", "GORACE="+os.Getenv("GORACE")+" atexit_sleep_ms=0")
 	for k, v := range env {
 		cmd.Env = append(cmd.Env, k+"="+v)
