@@ -11,9 +11,11 @@ import (
 	"go/types"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -161,11 +163,22 @@ func (c blockChecker) checkTree(tree fs.FS) (blocks int, err error) {
 	return blocks, errors.Join(err, errors.Join(errs...))
 }
 
-func mustCompile(t *testing.T, root string) {
+// mustCompile checks the Go blocks under root. Each of the expected texts must be part of some error, and no other error may occur.
+func mustCompile(t *testing.T, root string, expected ...string) {
 	t.Helper()
 	blocks, err := newBlockChecker(t).checkTree(os.DirFS(root))
+	var lines []string
 	if err != nil {
-		t.Error(err)
+		lines = strings.Split(err.Error(), "\n")
+	}
+	for _, text := range expected {
+		before := len(lines)
+		if lines = slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, text) }); len(lines) == before {
+			t.Errorf("no error has the text %q", text)
+		}
+	}
+	for _, line := range lines {
+		t.Error(line)
 	}
 	if blocks < 10 {
 		t.Errorf("only %d blocks were found", blocks)
@@ -178,10 +191,31 @@ func TestGoBlocksCompile(t *testing.T) {
 	mustCompile(t, "..")
 }
 
-// A program that follows the last release's manual keeps compiling.
+// upgradeSteps maps each break of the last release's manual, by its compiler error, to a text in the changelog's step for it.
+var upgradeSteps = map[string]string{
+	"unknown field Adopt in":          "`Adopt`",
+	"job.Stamp undefined":             "`job.Stamp`",
+	"in argument to job.Update":       "argument `stamp`",
+	"undefined: issuer.NewPosition":   "`issuer.NewPosition`",
+	"undefined: worker.GroupScope":    "`GroupScope`",
+	"w.BeginWith undefined":           "`BeginWith`",
+	"undefined: worker.OrderBySource": "`OrderBySource`",
+	"unknown field Order in":          "`OrderBySource`",
+}
+
+// A program that follows the last release's manual keeps compiling, unless the changelog has its upgrade step.
 func TestGoBlocksOfTheLastReleaseCompile(t *testing.T) {
 	t.Parallel()
-	mustCompile(t, installed.Release(t))
+	changelog, err := os.ReadFile("../CHANGELOG.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range upgradeSteps {
+		if !bytes.Contains(changelog, []byte(step)) {
+			t.Errorf("the changelog has no step for %s", step)
+		}
+	}
+	mustCompile(t, installed.Release(t), slices.Collect(maps.Keys(upgradeSteps))...)
 }
 
 func TestBrokenGoBlocksAreFound(t *testing.T) {

@@ -32,7 +32,7 @@ var (
 	notStores = strings.Fields("Issuer EventIssuer WorkerTable Memory Observer ReadWriterAt Hashed")
 	// harmless are the methods of stores and clients that change no object: they read, send nothing, or
 	// concern an unfinished upload. Any other one counts as a change.
-	harmless = regexp.MustCompile(`^((Presign|Presigned)?(Get|Head|List|Stat)([A-Z]\w*)?|Tags|Uploads|Settings|URL|Outlasts|Drain|Annotated|Grants|Profile|OnAWS|Traits|BucketExists|Options|EndpointURL|IsOffline|` +
+	harmless = regexp.MustCompile(`^((Presign|Presigned)?(Get|Head|List|Stat)([A-Z]\w*)?|Tags|Uploads|Settings|URL|Outlasts|Drain|Annotated|Grants|Profile|OnAWS|Endpoint|Traits|BucketExists|Options|EndpointURL|IsOffline|` +
 		`NotificationRules|CreateUpload|(Create|New)MultipartUpload|UploadPart|UploadPartCopy|(Copy|Stream)Part|(Put|Copy)ObjectPart|Abort(Multipart)?Upload)$`)
 	// senders are the functions, by their full names, that send requests or open connections, and
 	// those that do it for a client that they are given.

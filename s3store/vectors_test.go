@@ -41,8 +41,6 @@ func TestVectors(t *testing.T) {
 	var all struct {
 		About   json.RawMessage `json:"about"`
 		Records json.RawMessage `json:"records"`
-		ETags   json.RawMessage `json:"etags"`
-		Ledgers json.RawMessage `json:"ledgers"`
 		Signed  []signedVector  `json:"signed_requests"`
 	}
 	if err := json.Unmarshal(file, &all); err != nil {

@@ -157,7 +157,7 @@ var pmUndoes = sync.OnceValue(func() map[pmPair]bool {
 	for _, bytes := range []byte{'A', 'B', pmAbsent} {
 		w := &write{call: call{g: New(stub{}, nil)}, spec: writeSpec{comparesBytes: true}, body: Bytes([]byte{bytes})}
 		if bytes == pmAbsent {
-			w.spec = writeSpec{op: OpDelete, wants: proposal{intent: intentDelete}}
+			w.spec = deleteSpec(DeleteOptions{}, nil)
 		}
 		for _, p := range []pmPair{{int8(creates), pmAbsent, bytes}, {int8(removes), 0, bytes}, {int8(replaces), 'A', bytes}, {int8(replaces), 'B', bytes}} {
 			undoes[p] = w.undoneBy(context.Background(), attempt{effect: effect(p.effect), etag: fmt.Sprintf("%x", md5.Sum([]byte{p.etag}))})

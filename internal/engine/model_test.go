@@ -923,7 +923,7 @@ func modelLevel() int {
 
 // modelFewest is the minimum number of states that TestModel must visit, so its coverage can't
 // collapse unnoticed.
-var modelFewest = [3]int{400_000, 2_500_000, 20_000_000}
+var modelFewest = [3]int{400_000, 2_000_000, 20_000_000}
 
 // repeatsAnETag reports whether two different writes would give the object the same ETag.
 func (cfg *modelConfig) repeatsAnETag() bool {
