@@ -8,6 +8,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
 	"github.com/s3fence/s3fence"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -97,14 +98,31 @@ func TestRefusalsNameTheTablesRegion(t *testing.T) {
 	a.run(t, 18, want, upload(url, url+"k")...)
 	a.run(t, 18, want, "run", url, "--", "true")
 	a.run(t, 18, want, "init", "--scope", "reports", "--exclusive", url)
-	a.run(t, 18, want, "init", "--workers", "--scope", "reports", url)
+	a.run(t, 18, want, "init", "--scope", "reports", a.url)
 	a.run(t, 1, "but no counter in Region eu-west-1", "status", a.url)
 
-	t.Log("another counter")
+	t.Log("another scope of that name")
 	a.run(t, 0, "", "init", "--no-proof", "--scope", "logs", "--root", a.url+"west/", "--exclusive", a.url+"west/")
 	a.run(t, 14, want, upload(a.url+"logs/", a.url+"logs/k")...)
+	a.run(t, 14, want, upload("logs", a.url+"logs/k")...)
 	a.run(t, 14, want, "run", a.url+"logs/", "--", "true")
-	a.run(t, 1, "its counter in "+want, "status", "--scope", "logs", a.url)
+	a.run(t, 0, "is free", "lease", "show", "--scope", "logs")
+	a.run(t, 1, "was never claimed", "claim", "--show", "--scope", "logs")
+
+	t.Log("another counter with the same root")
+	a.run(t, 0, "", "init", "--scope", "sums", "--exclusive", a.url+"sums/", "--region", "us-east-1")
+	a.run(t, 0, "", "claim", "--scope", "sums", "--region", "us-east-1")
+	west := dynamodb.New(tablesAt(a.env["AWS_ENDPOINT_URL_DYNAMODB"]).Options(), func(o *dynamodb.Options) { o.Region = "eu-west-1" })
+	table, err := issuer.OpenDynamoDB(t.Context(), west, "fences")
+	if err == nil {
+		_, err = table.Reconcile(t.Context(), "sums", issuer.ReconcileOptions{Create: true, Issuer: engine.IssuerID{1}, Home: a.url})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.run(t, 14, want, upload("sums", a.url+"sums/k")...)
+	a.run(t, 14, want, "run", "--scope", "sums", "--", "true")
+	a.run(t, 1, "its counter in "+want, "status", "--scope", "sums", a.url)
 }
 
 func TestStatusSaysWhereEachCounterIs(t *testing.T) {

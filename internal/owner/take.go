@@ -103,6 +103,9 @@ func (o *Owner) take(ctx context.Context) (err error) {
 		err = o.issue(ctx)
 	}
 	if err == nil {
+		err = s.checkNamesake(o.Token, fence)
+	}
+	if err == nil {
 		err = o.checkOuter(ctx)
 	}
 	o.Fresh = err == nil && !o.opts.Claim.DryRun
@@ -110,6 +113,18 @@ func (o *Owner) take(ctx context.Context) (err error) {
 		err = scope.WithOverlapCure(err, true)
 	}
 	return scope.OtherKind(err, s.URL, fence, s.Numbered())
+}
+
+// checkNamesake refuses a token of another scope that has the same name as the owner of the scope's URL, whose fence is f.
+// The token has its own scope's home, so its claim would succeed there, and fence out that scope's owner.
+func (s *Scope) checkNamesake(tok engine.Token, f *engine.ExclusiveScope) error {
+	if s.URL == "" || f == nil || tok.Home() == "" || tok.Home() == f.Home() || tok.Issuer() == f.Issuer {
+		return nil
+	}
+	return &engine.Refusal{
+		Reason: engine.ErrIssuerMismatch, URL: s.URL, Cures: []engine.Cure{{Kind: engine.CureOtherIssuer}},
+		Detail: "it belongs to scope " + s.Name + ", but the issuer has another scope of that name, with its fence under " + tok.Home(),
+	}
 }
 
 // check refuses a scope of the wrong kind, and one that does not own [Options.Writes].
