@@ -223,8 +223,15 @@ func TestLeftoverRoot(t *testing.T) {
 	t.Parallel()
 	o := anOffice(t)
 	o.run(t, 0, "", "init", "--workers", "--scope", "uploads", o.url+"in/")
-	o.with("S3FENCE_ROOT", o.url+"old").run(t, 15, `\A.*\n.*hint: check S3FENCE_ROOT first`, upload("uploads", o.url+"in/k")...)
+	leftover := o.with("S3FENCE_ROOT", o.url+"old")
+	leftover.run(t, 14, `\A.*\n.*hint: to use the scope's own root`, upload("uploads", o.url+"in/k")...)
 	o.run(t, 0, "created", upload("uploads", o.url+"in/k")...)
+
+	t.Log("a numbered scope has no counter that records its root")
+	o.run(t, 0, "", "init", "--numbered", "--scope", "site", "--exclusive", o.url+"site/")
+	build := upload("site", o.url+"site/k", "--number", "1")
+	leftover.run(t, 18, `\A.*under this root\n.*hint: check the scope and the root`, build...)
+	o.run(t, 0, "created", build...)
 }
 
 func TestObjectOfAnotherTable(t *testing.T) {
@@ -234,7 +241,16 @@ func TestObjectOfAnotherTable(t *testing.T) {
 	o.run(t, 0, "", "init", "--no-proof", "--workers", "--scope", "uploads", "--root", o.url+"other/", o.url+"other/")
 	o.run(t, 0, "", "init", "--workers", "--scope", "uploads", "--issuer", teamTable, o.url+"in/")
 	o.run(t, 0, "created", upload("uploads", o.url+"in/k", "--issuer", teamTable)...)
-	o.run(t, 14, `the token is from dynamodb://s3fence in Region us-east-1\n.*hint: if the counter is in another table`, upload("uploads", o.url+"in/k")...)
+	o.run(t, 14, `not to the one in dynamodb://s3fence in Region us-east-1\n.*hint: check the URL; if you meant that scope, use its issuer`, upload("uploads", o.url+"in/k")...)
+
+	t.Log("a copy keeps the token of its source")
+	o.run(t, 0, "", "init", "--scope", "job", "--exclusive", o.url+"job/")
+	o.run(t, 0, "", "init", "--no-proof", "--scope", "job", "--issuer", teamTable, "--root", o.url+"team/", "--exclusive", o.url+"team/")
+	o.run(t, 0, "created", upload("job", o.url+"team/k", "--no-proof", "--issuer", teamTable)...)
+	if _, err := o.client().CopyObject(t.Context(), &s3.CopyObjectInput{Bucket: &o.bucket, Key: new("job/k"), CopySource: new(o.bucket + "/team/k")}); err != nil {
+		t.Fatal(err)
+	}
+	o.run(t, 14, `the token is from dynamodb://s3fence in Region us-east-1\n.*hint: if the counter is in another table`, upload("job", o.url+"job/k")...)
 }
 
 func (o *office) followFirstHint(t *testing.T, audience string, m mistake) {

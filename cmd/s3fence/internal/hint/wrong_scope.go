@@ -68,6 +68,9 @@ func (w refusedWriter) compare(ctx context.Context, configured site.Site, url st
 	if table := w.site.OpenedTable().String(); table != "" {
 		fact += ", and not to the one in " + table
 	}
+	if f.Workers {
+		return &mistake{fact: fact, fix: engine.Fix("check the URL; if you meant that scope, use its issuer and its root")}
+	}
 	return &mistake{fact: fact, fix: engine.Fix("check the URL; if you meant that scope (this fences out its current owner), use its issuer and its root")}
 }
 
