@@ -16,6 +16,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -283,13 +284,14 @@ func TestAuditMinIO(t *testing.T) {
 			if r.exit != 1 || r.Outcome != "violations" || !r.Complete || !r.All || r.Objects != int64(n) || r.Versions != int64(n+2) || (r.Heads > 0) != heads {
 				t.Errorf("exit %d: %+v", r.exit, r.auditJSON)
 			}
-			want := map[audit.Kind]int64{audit.WentDown: 1}
+			want := map[audit.Kind]int64{audit.Unconverted: 1, audit.WentDown: 1} // the scope has only a counter
 			if heads {
 				want[audit.Upload] = 3
 			}
-			if fmt.Sprint(r.Findings) != fmt.Sprint(want) || r.findings[0].URL != "s3://"+a.bucket+"/"+a.key ||
-				r.findings[0].Token != tokens[len(tokens)-2].Number() || r.findings[0].Other.Token != tokens[len(tokens)-1].Number() {
-				t.Errorf("found %+v", r.findings)
+			regression := findingJSON{URL: "s3://" + a.bucket + "/" + a.key, Token: tokens[len(tokens)-2].Number()}
+			regression.Other.Token = tokens[len(tokens)-1].Number()
+			if fmt.Sprint(r.Findings) != fmt.Sprint(want) || !slices.Contains(r.findings, regression) {
+				t.Errorf("found %v: %+v", r.Findings, r.findings)
 			}
 			if heads && r.Aborted != 3 {
 				t.Errorf("%d uploads aborted", r.Aborted)

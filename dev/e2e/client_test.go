@@ -21,9 +21,9 @@ import (
 // reads all settings from its environment.
 const clientVariable = "S3FENCE_TEST_CLIENT"
 
-// client runs PUT URL TEXT, UPLOAD URL, BEGIN URL TEXT, COMPLETE URL ID ETAG, GET URL, RM URL, UNTAG URL, LS URL,
-// SLEEP or FETCH HTTP-URL, and prints the result. After DEAF it ignores TERM, which a Go program does not
-// inherit from its shell.
+// client runs PUT URL TEXT, UPLOAD URL, BEGIN URL TEXT, COMPLETE URL ID ETAG, GET URL, RM URL, UNTAG URL,
+// UNTAG-BUCKET URL, LS URL, SLEEP or FETCH HTTP-URL, and prints the result. After DEAF it ignores TERM, which a Go
+// program does not inherit from its shell.
 func client(args []string) int {
 	ctx := context.Background()
 	if len(args) == 2 && args[0] == "fetch" {
@@ -75,6 +75,8 @@ func client(args []string) int {
 			_, err = c.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &bucket, Key: &key})
 		case "untag":
 			_, err = c.DeleteObjectTagging(ctx, &s3.DeleteObjectTaggingInput{Bucket: &bucket, Key: &key})
+		case "untag-bucket":
+			_, err = c.DeleteBucketTagging(ctx, &s3.DeleteBucketTaggingInput{Bucket: &bucket})
 		case "ls":
 			var out *s3.ListObjectsV2Output
 			if out, err = c.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &bucket, Prefix: aws.String(key)}); err == nil {

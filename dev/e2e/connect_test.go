@@ -3,7 +3,6 @@ package e2e
 import (
 	"encoding/pem"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -28,28 +27,26 @@ func awsEnv(key, secret string) map[string]string {
 	}
 }
 
-const someToken = "f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5fde"
-
 // TestConnectionFlags checks the flags for certificate trust and request signing.
 func TestConnectionFlags(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	env := awsEnv("k", "s")
+	m, bucket := serverstest.SharedMinIO(t), serverstest.Name(t)
+	shareBucket(t, m, bucket)
+	env := withTableOf(t, awsEnv(m.AccessKey, m.SecretKey))
+	url := "s3://" + bucket + "/k"
+	store := proxyTo(t, m.URL)
 	var mu sync.Mutex
-	var last http.Header
+	var last http.Header // of a request for the object
+	var signed bool
 	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.Copy(io.Discard, r.Body)
-		mu.Lock()
-		last = r.Header
-		mu.Unlock()
-		switch {
-		case r.Method == http.MethodPut:
-			w.Header().Set("ETag", `"1"`)
-		case r.URL.Query().Has("list-type"):
-			_, _ = io.WriteString(w, "<ListBucketResult><Name>bucket</Name></ListBucketResult>")
-		default:
-			w.WriteHeader(http.StatusNotFound)
+		if strings.HasSuffix(r.URL.Path, "/k") {
+			mu.Lock()
+			last = r.Header
+			signed = r.Header.Get("Authorization") != "" || r.URL.Query().Has("X-Amz-Signature")
+			mu.Unlock()
 		}
+		store.ServeHTTP(w, r)
 	}))
 	defer s.Close()
 	bundle := filepath.Join(t.TempDir(), "ca.pem")
@@ -66,8 +63,8 @@ func TestConnectionFlags(t *testing.T) {
 		return last, stderr
 	}
 	put := []string{
-		"put", "--token", someToken, "--content-disposition", "attachment", "--content-language", "en", "--expires", "Wed, 02 Dec 2026 10:00:00 GMT",
-		"--website-redirect", "/there", "-", "s3://bucket/k",
+		"put", "--scope", "nightly/report", "--content-disposition", "attachment", "--content-language", "en", "--expires", "Wed, 02 Dec 2026 10:00:00 GMT",
+		"--website-redirect", "/there", "-", url,
 	}
 	sent, stderr := run(1, put...)
 	if sent != nil {
@@ -83,14 +80,14 @@ func TestConnectionFlags(t *testing.T) {
 				t.Errorf("%v: %s %q, want %q", trust, k, got, want)
 			}
 		}
-		if h.Get("Authorization") == "" {
+		if !signed {
 			t.Errorf("%v: it is not signed", trust)
 		}
 	}
-	if h, _ := run(1, "stat", "s3://bucket/k", "--no-verify-ssl", "--no-sign-request"); h == nil || h.Get("Authorization") != "" {
+	if h, _ := run(1, "stat", url, "--no-verify-ssl", "--no-sign-request"); h == nil || signed {
 		t.Errorf("signed all the same: %v", h)
 	}
-	run(1, "stat", "s3://bucket/k", "--ca-bundle", bundle+".none")
+	run(1, "stat", url, "--ca-bundle", bundle+".none")
 }
 
 // TestHintsOfCauses: the cures of a store's refusal are printed as hints, and its exit
@@ -98,7 +95,9 @@ func TestConnectionFlags(t *testing.T) {
 func TestHintsOfCauses(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	env := awsEnv("k", "s")
+	bucket := serverstest.Name(t)
+	shareBucket(t, serverstest.SharedMinIO(t), bucket) // for the token's counter
+	env := withTableOf(t, awsEnv("k", "s"))
 	folder := folderOf(t, map[string][]byte{"a": {1}, "b": {2}})
 	for _, tt := range []struct {
 		status             int
@@ -106,7 +105,7 @@ func TestHintsOfCauses(t *testing.T) {
 		reason, says, hint string
 	}{
 		{403, "InvalidAccessKeyId", "x", "access-denied", "does not know the access key (AWS_ACCESS_KEY_ID in the environment)", "check the access key and the secret key, which come from AWS_ACCESS_KEY_ID in the environment"},
-		{403, "InvalidObjectState", "x", "rejected", "is archived", "restore s3://bucket/"},
+		{403, "InvalidObjectState", "x", "rejected", "is archived", "restore s3://" + bucket + "/"},
 		{403, "AccountProblem", "x", "access-denied", "the account", "support"},
 		{400, "AuthorizationHeaderMalformed", "the region 'us-east-1' is wrong; expecting 'eu-west-3'", "rejected", "is in region eu-west-3, and the request was signed for us-east-1", " --region eu-west-3 "},
 	} {
@@ -116,8 +115,8 @@ func TestHintsOfCauses(t *testing.T) {
 				fmt.Fprintf(w, "<Error><Code>%s</Code><Message>%s</Message></Error>", tt.code, tt.message)
 			}
 		}))
-		for _, command := range [][]string{{"put", "--token", someToken, "-"}, {"stat"}, {"put", "-r", "--token", someToken, folder}} {
-			code, stdout, stderr := runIn(t, env, append(command, "s3://bucket/k", "--json", "--no-proof", "--endpoint-url", s.URL)...)
+		for _, command := range [][]string{{"put", "--token", tokenOf48, "-"}, {"stat"}, {"put", "-r", "--token", tokenOf48, folder}} {
+			code, stdout, stderr := runIn(t, env, append(command, "s3://"+bucket+"/k", "--json", "--no-proof", "--endpoint-url", s.URL)...)
 			if code != 1 || !strings.Contains(stdout, `"reason":"`+tt.reason+`"`) || !strings.Contains(stderr, tt.says) || !strings.Contains(stderr, "s3fence: hint: ") || !strings.Contains(stderr, tt.hint) {
 				t.Errorf("%s of %s: exit code %d\n%s%s", command[0], tt.code, code, stdout, stderr)
 			}

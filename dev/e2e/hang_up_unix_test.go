@@ -34,6 +34,7 @@ var writeKinds = []writeKind{
 	{"old counter", `^DELETE \.s3fence/counters/.*versionId=`},
 	{"fence", `^PUT \.s3fence/scopes/`},
 	{"owners", `^PUT \.s3fence/claims/`},
+	{"item", `^PUT \.s3fence/items/`},
 	{"marker", `^PUT \.s3fence/staging/check/tested\?`},
 	{"canary", `^PUT \.s3fence/staging/check/\d\?`},
 	{"race", `^PUT \.s3fence/staging/check/race-`},
@@ -66,6 +67,8 @@ var interruptions = []interruption{
 	{"shared", "canary", 1, putsSmall},
 	{"shared", "race", 1, putsSmall},
 	{"shared", "race's delete", 1, putsSmall},
+	{"shared", "item", 1, putsSmall}, // announces the write
+	{"shared", "item", 2, putsSmall}, // records its end
 	{"shared", "object", 1, putsSmall},
 	{"shared", "delete", 1, "rm $OUT/old"},
 	{"exclusive", "object", 1, "run -- $JOB put $OUT/old new"},

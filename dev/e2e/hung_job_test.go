@@ -23,7 +23,6 @@ func TestHungJob(t *testing.T) {
 			scope string
 			cure  []string
 		}{
-			{"claim", []string{"claim"}},
 			{"break", []string{"lease", "break", "--yes"}},
 			{"take-over", []string{"run", "--take-over"}},
 		} {
@@ -76,7 +75,7 @@ func TestIdleServeIsDisplaced(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	env := append(jobEnv(t), "S3FENCE_SCOPE=s")
-	for _, cure := range [][]string{{"lease", "break", "--yes"}, {"claim", "s3://demo"}} {
+	for _, cure := range [][]string{{"lease", "break", "--yes"}, {"run", "--take-over", "--", "true"}} {
 		s := newSidecar(t, env, "--lease", "--ttl", liveTTL, "s3://demo")
 		s3fenceSays(t, env, cure...)
 		s.end(10)
