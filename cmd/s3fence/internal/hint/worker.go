@@ -36,7 +36,7 @@ func (cmd Command) ForWorker(err error) (hints []string) {
 // workerPolicy returns the arguments of policy for the Worker's role.
 func (cmd Command) workerPolicy() []string {
 	if _, ofURL := scopename.Bucket(cmd.ScopeName); !ofURL {
-		top := scopename.Top(cmd.target())
+		top := scopename.Top(s3text.Folder(cmd.target()))
 		prefixes := []string{top + "PREFIX/"} // the bucket's URL would let the role delete anywhere
 		if f := cmd.stateOf(cmd.Site, cmd.ScopeName, top).Exclusive; f != nil {
 			prefixes = prefixFlags(f, top)
