@@ -178,6 +178,7 @@ func (a *account) priceOfPut(handler, key, first, second string) (trips, dollars
 	for _, q := range append(a.s3.Requests(), a.tables.Requests()...) {
 		kind := kindOf(q)
 		if q.Key == key || kind == "PUT" || kind == "UpdateItem" || kind == "GetItem" {
+			t.Logf("%s: %s %s: status %d, error %v", handler, kind, q.Key, q.Status, q.Err)
 			requests[kind]++
 			trips++
 			dollars += prices[kind]

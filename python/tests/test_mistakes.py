@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from conftest import Site, command
+from conftest import Site
 
 import s3fence
 

@@ -1,3 +1,4 @@
+# ruff: noqa: F821  (a fragment: the tests supply the other names)
 worker = s3fence.Worker("s3://bucket", scope="convert")
 
 @worker.s3_via_sqs

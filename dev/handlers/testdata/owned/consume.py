@@ -1,3 +1,4 @@
+# ruff: noqa: F821  (a fragment: the tests supply the other names)
 import boto3
 
 plain = boto3.client("s3")
