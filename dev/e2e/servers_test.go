@@ -54,7 +54,7 @@ func TestServerScripts(t *testing.T) {
 	t.Parallel()
 	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
 	makeBuckets(t, m, "reconciled", "counted", "proven", "copied", "commands", "recovered", "odd-directories", "odd-keys", "state-deleted", "untested")
-	for _, script := range []string{"demo", "doctor", "endpoints", "get", "lifecycle", "publish", "restored", "run", "tables"} {
+	for _, script := range []string{"demo", "doctor", "endpoints", "get", "lifecycle", "publish", "restored", "run", "tables", "first", "second"} {
 		makeBuckets(t, m, "script-"+script)
 	}
 	for _, bucket := range []string{"recovered", "script-publish"} {

@@ -160,8 +160,8 @@ func (in *inspection) begin(ctx context.Context) (err error) {
 		return err
 	}
 	in.root = indexed(in.root, in.index)
-	in.unproven = in.root.CheckStore(ctx, false)
 	in.folder = strings.TrimSuffix(in.URL, "/") + "/"
+	in.unproven = in.checkStore(ctx)
 	// Read the traces before the fences, so that an intact fence cannot be below them. Errors are
 	// ignored: the role need not have access to the data, and other errors recur when the fences are
 	// read.

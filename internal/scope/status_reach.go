@@ -40,6 +40,32 @@ func (in *inspection) inspectItem(ctx context.Context, scope string) ScopeStatus
 	return st
 }
 
+// checkStore returns the refusal of the selected bucket, unless the bucket has passed the store test. The writers of a
+// scope under another root read the profile there, so such a scope needs no profile under the selected root.
+func (in *inspection) checkStore(ctx context.Context) error {
+	own := in.root.CheckStore(ctx, false)
+	if !errors.Is(own, engine.ErrStoreUnsafe) {
+		return own
+	}
+	verdict := own
+	for f, err := range in.root.OverlappingElsewhere(ctx, in.folder) {
+		if err != nil {
+			return own
+		}
+		if engine.IsLeft(f.Claim()) {
+			continue
+		}
+		g, _, err := in.open(ctx, in.URL, f.Home())
+		if err != nil {
+			return own
+		}
+		if verdict = g.CheckStore(ctx, false); verdict != nil {
+			break
+		}
+	}
+	return verdict
+}
+
 // underOtherRoots yields the scopes that own a part of the selected URL but have their fence under another root, except
 // those whose fences are in shown. It does not read their counters.
 func (in *inspection) underOtherRoots(ctx context.Context, shown map[string]bool, yield func(ScopeStatus, error) bool) {
