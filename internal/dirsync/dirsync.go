@@ -74,7 +74,8 @@ var ErrUnwritten = errors.New("interrupted, nothing was written")
 // [engine.ErrOutcomeUnknown], it waits up to three seconds for the response to a request that is still
 // in flight (see [engine.Store.Drain]), and observes the object once more, for at most five seconds. res
 // must be the write's result; its outcome becomes [engine.AlreadyApplied] if the object holds this
-// write. The error of ctx becomes [ErrUnwritten]. Any other error, or any error while ctx has not ended, is returned unchanged.
+// write, or is missing after a delete. The error of ctx becomes [ErrUnwritten]. Any other error, or any error while ctx
+// has not ended, is returned unchanged.
 func Settle(ctx context.Context, g *engine.Guard, res *engine.Result, err error) error {
 	switch {
 	case err == nil || ctx.Err() == nil || errors.As(err, new(*engine.WaitError)):
@@ -90,7 +91,9 @@ func Settle(ctx context.Context, g *engine.Guard, res *engine.Result, err error)
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	info, serr := g.Stat(ctx, res.Key)
-	if serr == nil && info.Record != nil && *info.Record == res.Record {
+	written := serr == nil && info.Record != nil && *info.Record == res.Record
+	deleted := res.Record.State == engine.Deleted && errors.Is(serr, engine.ErrNotFound)
+	if written || deleted {
 		res.Outcome = engine.AlreadyApplied
 		return fmt.Errorf("interrupted: the write was applied to %s: %w", res.URL, context.Canceled)
 	}
