@@ -40,7 +40,7 @@ func (s *sharedInit) followPointer(ctx context.Context) error {
 	p, inBucket, err := ReadPointer(ctx, s.g.Store(), s.scope)
 	switch {
 	case inBucket:
-		return notInTable(s.g.Store(), s.scope)
+		return s.refuseCounterInBucket(ctx)
 	case err != nil || p == nil:
 		return err
 	case !p.Workers:
@@ -57,6 +57,18 @@ func (s *sharedInit) followPointer(ctx context.Context) error {
 		e.Cures = []guard.Cure{{Kind: engine.CureReconcileGone, Scope: s.scope, URL: s.Owns[0]}}
 	}
 	return err
+}
+
+// refuseCounterInBucket refuses a scope whose counter is in its bucket. If a job has created it, no issuer would help.
+func (s *sharedInit) refuseCounterInBucket(ctx context.Context) error {
+	c, err := private.Lookup[engine.WorkerTable](NewS3(s.g.Store(), "")).ReadCounter(ctx, s.scope)
+	switch {
+	case err != nil:
+		return err
+	case !c.Shared:
+		return engine.RefuseWorkers(s.Owns[0])
+	}
+	return notInTable(s.g.Store(), s.scope)
 }
 
 // notInTable refuses a table as the issuer of a URL scope that has its counter in bucket.
