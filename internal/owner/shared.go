@@ -6,6 +6,7 @@ import (
 	"context"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/scope"
 )
 
 // joinsWorkers reports whether the program writes as one of a shared scope's workers.
@@ -31,6 +32,8 @@ func (o *Owner) joinWorkers(ctx context.Context) error {
 		return err
 	case s.ForWorkers() && s.workers.Number > 0:
 		shared, err = o.Guard.JoinWorkers(counter, s.workers)
+	case s.ForWorkers() && !s.Site.Embedded: // its refusal has the command that finishes the scope
+		shared, err = scope.JoinWorkers(ctx, s.Site, o.Guard, s.workers)
 	default: // the embedded store creates or finishes the scope
 		shared, err = o.Guard.OpenShared(ctx, counter, s.Name)
 	}
