@@ -152,7 +152,7 @@ func TestHintToWait(t *testing.T) {
 		t.Fatal(err, said)
 	}
 	mu.Lock()
-	jumpTo = from.Add(-time.Second)
+	jumpTo = from.Add(-12 * time.Second) // a write announces its wait only after 5 seconds
 	mu.Unlock()
 	exit, out, said := runHint(t, "write-later", said, "", env...)
 	if exit != 0 || !strings.Contains(said, ": waiting ") || !strings.HasPrefix(out, "replaced ") {

@@ -35,7 +35,7 @@ var roleScripts = map[string]string{
 
 // TestRoles runs the commands as users who have only a printed policy. MinIO enforces its dialect,
 // and each request is also held to the policy for AWS. No request may be denied, even if its command
-// goes on without it. In a script, as ROLE changes the user.
+// goes on without it. In a script, as ROLE changes the user, and plain KEY writes an object without s3fence.
 func TestRoles(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -71,6 +71,10 @@ func TestRoles(t *testing.T) {
 			p.Files = []string{"testdata/roles/" + name + ".txtar"}
 			p.Cmds["as"] = func(ts *testscript.TestScript, _ bool, args []string) {
 				ts.Setenv("AWS_ACCESS_KEY_ID", bucket+"-"+args[0])
+			}
+			p.Cmds["plain"] = func(ts *testscript.TestScript, _ bool, args []string) {
+				_, err := serverstest.S3Client(m).PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: &args[0], Body: strings.NewReader("x")})
+				ts.Check(err)
 			}
 			testscript.Run(t, p)
 		})

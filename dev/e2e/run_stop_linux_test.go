@@ -81,7 +81,7 @@ func TestIgnoredInterrupt(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	const job = "kill -INT $PPID $$; sleep 0.2; echo survived"
-	for _, args := range [][]string{{"run", "--guard-s3=false", "--"}, {"put", "--from-command", "s3://demo/k", "--"}} {
+	for _, args := range [][]string{{"run", "--guard-s3=false", "--"}, {"put", "--from-command", "s3://outer/k", "--"}} {
 		r := begin(t, nil, append(jobEnv(t, "outer"), "S3FENCE_SCOPE=s"), slices.Concat(
 			[]string{"run", "--guard-s3=false", "--scope", "outer", "--", "sh", "-c", `trap '' INT; exec s3fence "$@"`, "sh"}, args, []string{"sh", "-c", job + " >&2; echo data"})...)
 		if r.end(0); !strings.Contains(r.stderr(), "survived") {

@@ -24,10 +24,9 @@ import (
 )
 
 // answering returns MinIO behind a proxy that answers some requests with a status.
-func answering(t *testing.T, bucket string, status int, at faultproxy.Rule) *servers.Server {
+func answering(t *testing.T, status int, at faultproxy.Rule) *servers.Server {
 	t.Helper()
 	m := serverstest.SharedMinIO(t)
-	shareBucket(t, m, bucket)
 	p, err := faultproxy.New(m.URL)
 	if err != nil {
 		t.Fatal(err)
@@ -46,7 +45,8 @@ func answering(t *testing.T, bucket string, status int, at faultproxy.Rule) *ser
 func TestIssuerProfileIsRetried(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	s := answering(t, "slow-profile", http.StatusServiceUnavailable, faultproxy.Rule{Key: ".s3fence/profile.json"})
+	makeBuckets(t, serverstest.SharedMinIO(t), "slow-profile")
+	s := answering(t, http.StatusServiceUnavailable, faultproxy.Rule{Key: ".s3fence/profile.json"})
 	saveProfile(t, "slow-profile", 1, engine.Profile{Pass: true, TimeLimited: true, LimitedWrites: true, Probe: probe.Version, AlsoEndpoints: []string{strings.TrimPrefix(s.URL, "http://")}})
 	succeeds(t, serverstest.SharedMinIO(t), "init", "--workers", "--issuer", "s3://slow-profile", "--scope", "s", "s3://slow-profile/out/")
 	succeeds(t, s, "token", "issue", "--no-proof=false", "--issuer", "s3://slow-profile", "--scope", "s")
@@ -55,7 +55,8 @@ func TestIssuerProfileIsRetried(t *testing.T) {
 func TestStreamHintsAtStage(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	s := answering(t, "stage", http.StatusConflict, faultproxy.Rule{Method: http.MethodPost, Query: "uploadId", Times: 2})
+	shareBucket(t, serverstest.SharedMinIO(t), "stage")
+	s := answering(t, http.StatusConflict, faultproxy.Rule{Method: http.MethodPost, Query: "uploadId", Times: 2})
 	body := strings.Repeat("x", 9<<20)
 	cmd := program(t, s, "put", "--token", tokenOf48, "-", "s3://stage/k")
 	cmd.Stdin = strings.NewReader(body)

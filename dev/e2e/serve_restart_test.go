@@ -167,7 +167,7 @@ func TestServeRestartsAfterLease(t *testing.T) {
 	s.stop(syscall.SIGTERM, 0)
 	s3fenceSays(t, env, "run", "--guard-s3=false", "--scope", "s", "true")
 	s.restart()
-	s.refuses("taken over by", "put", "s3://demo/k", "late")
+	s.refuses("lease lost: a newer owner has claimed the scope with 2", "put", "s3://demo/k", "late")
 	s.stop(syscall.SIGTERM, 10)
 }
 

@@ -48,7 +48,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"log"
 	"os"
@@ -80,7 +79,6 @@ func work() []byte {
 func convert(r io.Reader) ([]byte, error) {
 	return io.ReadAll(io.MultiReader(bytes.NewReader(work()), r))
 }
-
 
 // deliver stands in for lambda.Start.
 func deliver(handler func(context.Context, events.SQSEvent) (events.SQSEventResponse, error)) {

@@ -125,7 +125,7 @@ func TestFirstUseRefused(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	u := aNewUser(t)
-	u.with("S3FENCE_ISSUER", u.url).run(t, 15, "run: s3fence init s3://"+u.bucket+"\n", "sync", "--scope", "forgotten", "testdata/huge", u.url+"out")
+	u.with("S3FENCE_ISSUER", u.url).run(t, 18, "run: s3fence init --scope forgotten --exclusive "+u.url+"out/\n", "sync", "--scope", "forgotten", "testdata/huge", u.url+"out")
 	role := session(t, u.minio, fmt.Appendf(nil, `{"Version":"2012-10-17","Statement":[
 		{"Effect":"Allow","Action":["s3:GetObject","s3:ListBucket"],"Resource":["arn:aws:s3:::%s","arn:aws:s3:::%[1]s/*"]},
 		{"Effect":"Allow","Action":["s3:PutObject"],"Resource":["arn:aws:s3:::%[1]s/reports/*"]}]}`, u.bucket))

@@ -112,7 +112,7 @@ func TestWorkerIsToldWhatToSetUp(t *testing.T) {
 	}
 	for _, step := range []struct{ words, cure string }{
 		{"create it with init", "init"},
-		{"a new one needs init", "init --workers --scope reports s3://" + name + "/"},
+		{"if the scope is new, create it with s3fence init", "init --workers --scope reports s3://" + name + "/"},
 	} {
 		if err := deliver(); err == nil || !strings.Contains(err.Error(), step.words) {
 			t.Fatalf("got %v, want %q", err, step.words)

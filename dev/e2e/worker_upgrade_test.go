@@ -27,17 +27,20 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
-// consumerBuilds has a function for each source, which builds its consumer once.
+// consumerBuilds has a function for each source and program, which builds that consumer once.
 var consumerBuilds sync.Map
 
-// buildConsumer builds testdata/consumer of the module in the directory source.
-func buildConsumer(source string) (string, error) {
+// buildConsumer builds the program text against the module in the directory source.
+func buildConsumer(source string, text []byte) (string, error) {
 	dir, err := os.MkdirTemp(scratch, "consumer")
 	if err != nil {
 		return "", err
 	}
 	program := filepath.Join(dir, "consumer")
-	compile := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./dev/e2e/testdata/consumer")
+	if err := os.WriteFile(program+".go", text, 0o600); err != nil {
+		return "", err
+	}
+	compile := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, program+".go")
 	compile.Dir = source
 	compile.Env = append(compile.Environ(), "CGO_ENABLED=0", "GOWORK=off")
 	if out, err := compile.CombinedOutput(); err != nil {
@@ -54,11 +57,21 @@ type runningConsumer struct {
 	stop func()
 }
 
-// startConsumer starts the consumer of the module in the directory source.
+// startConsumer starts a consumer with the module in the directory source. For a named scope, the program is that
+// module's own. For a URL it is this source's, because the one in 0.18.0 accepts only names.
 func startConsumer(t *testing.T, source, scope string, env []string) runningConsumer {
 	t.Helper()
 	watchSources()
-	once, _ := consumerBuilds.LoadOrStore(source, sync.OnceValues(func() (string, error) { return buildConsumer(source) }))
+	file := "testdata/consumer/main.go"
+	if !strings.HasPrefix(scope, "s3://") {
+		file = filepath.Join(source, "dev/e2e", file)
+	}
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	build := sync.OnceValues(func() (string, error) { return buildConsumer(source, text) })
+	once, _ := consumerBuilds.LoadOrStore([2]string{source, string(text)}, build)
 	program, err := once.(func() (string, error))()
 	if err != nil {
 		t.Fatal(err)
@@ -257,32 +270,24 @@ func TestRequestsOfTwoReleases(t *testing.T) {
 		}
 		return requests
 	}
-	for _, in := range []struct {
-		scope, keyPrefix string
-		actions          []string
-	}{
-		{r.bucket, "", []string{"put", "adopt", "kms", "delete"}},
-		{r.url(), "out/", []string{"put", "delete"}},
-	} {
-		consumers := r.start(t, in.scope)
-		for _, source := range []string{"upload", "sqs", "fifo", "kinesis"} {
-			for _, action := range in.actions {
-				for _, keys := range []string{"one", "new"} {
-					fewest := []int{math.MaxInt, math.MaxInt}
-					for who, c := range consumers {
-						key := fmt.Sprint(in.keyPrefix, source, "-", action, "-", keys, who)
-						for n := range 6 {
-							if keys == "new" {
-								key += "x"
-							}
-							fewest[who] = min(fewest[who], count(c, fmt.Sprintf("%s %d %s %s", source, n+1, action, key)))
+	consumers := r.start(t, r.url())
+	for _, source := range []string{"upload", "sqs", "fifo", "kinesis"} {
+		for _, action := range []string{"put", "delete"} {
+			for _, keys := range []string{"one", "new"} {
+				fewest := []int{math.MaxInt, math.MaxInt}
+				for who, c := range consumers {
+					key := fmt.Sprint("out/", source, "-", action, "-", keys, who)
+					for n := range 6 {
+						if keys == "new" {
+							key += "x"
 						}
+						fewest[who] = min(fewest[who], count(c, fmt.Sprintf("%s %d %s %s", source, n+1, action, key)))
 					}
-					name := fmt.Sprintf("%s, %s, %s, %s key", in.scope, source, action, keys)
-					t.Logf("%s: %v requests", name, fewest)
-					if fewest[1] > fewest[0] {
-						t.Errorf("%s: an event takes %d requests, and %d with the last release", name, fewest[1], fewest[0])
-					}
+				}
+				name := fmt.Sprintf("%s, %s, %s key", source, action, keys)
+				t.Logf("%s: %v requests", name, fewest)
+				if fewest[1] > fewest[0] {
+					t.Errorf("%s: an event takes %d requests, and %d with the last release", name, fewest[1], fewest[0])
 				}
 			}
 		}

@@ -26,7 +26,7 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
-// A workersOperator repairs and ends a scope for workers, which has an output and a deleted key.
+// A workersOperator repairs and ends a shared scope, which has an output and a deleted key.
 type workersOperator struct {
 	pointerUser
 	table string

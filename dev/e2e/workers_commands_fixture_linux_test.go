@@ -11,7 +11,7 @@ import (
 
 const initWorkers = "init --workers"
 
-// withWorkersScope returns a user whose scope is for workers, and its table.
+// withWorkersScope returns a user whose scope is shared, and its table.
 func withWorkersScope(t *testing.T) (p pointerUser, table string) {
 	t.Helper()
 	p, table = onSharedServers(t)

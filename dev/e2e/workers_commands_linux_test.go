@@ -78,7 +78,7 @@ func TestLaterWorkerSupersedesACommand(t *testing.T) {
 	}
 }
 
-// A worker's token can't be passed on, so the hint for an unknown outcome must not offer it.
+// The hint for an unknown outcome repeats the write with its token, so it can't replace a newer write.
 func TestUnknownOutcomeAmongWorkers(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -88,8 +88,10 @@ func TestUnknownOutcomeAmongWorkers(t *testing.T) {
 	})
 	_, _, said := runIn(t, p.env, p.args("put", "")...)
 	failing.Remove()
-	lacks(t, said, "--token|--write-id")
-	p.run(t, 0, "created", strings.Fields(submatch(t, `hint: to repeat .* run: s3fence (.*)`, said))...)
+	again := strings.Fields(submatch(t, `hint: to repeat .* run: s3fence (.*--token .*--write-id .*)`, said))
+	p.run(t, 0, "created .*: token 1 ", again...)
+	p.run(t, 0, "replaced", p.args("put", "")...)
+	p.run(t, 10, "stale token 1", again...)
 }
 
 // ownersOfWorkers returns the commands that would own the scope at url, which has the key k.
@@ -164,7 +166,7 @@ func TestStatusOfWorkers(t *testing.T) {
 			for range 3 {
 				p.do(0, "", "put", "")
 			}
-			p.run(t, 0, `"kind":"workers","counter":\{"token":3,.*"floor":1,`, "status", "--json", p.url)
+			p.run(t, 0, `"kind":"shared","counter":\{"token":3,.*"floor":1,`, "status", "--json", p.url)
 			p.run(t, 0, `"warnings":0,.*"worker_scopes":\["`+p.scope+`"\]`, "audit", "--json", p.scope)
 
 			tt.damage(p, table, early)

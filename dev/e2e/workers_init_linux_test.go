@@ -23,7 +23,7 @@ func (p pointerUser) failCreation(step string, kind faultproxy.Kind) *faultproxy
 	return p.failStep(step, kind)
 }
 
-// servesWorkers checks that the scope is a sound one for workers, with its counter in table.
+// servesWorkers checks that the scope is a sound shared one, with its counter in table.
 func (p pointerUser) servesWorkers(table string) {
 	p.t.Helper()
 	p.pointsTo(p.name(), table)

@@ -1,6 +1,6 @@
-// Consumer is a worker that TestWorkersOfTwoReleases and TestFormats build. They also build the one
-// in a release's source. Its argument is the URL of a shared scope, or else the name of a bucket, its table and
-// its scope. Each line of its input is a delivery,
+// Consumer is a worker that TestWorkersOfTwoReleases and TestFormats build. They also build it
+// against the last release, so it must compile with both. Its argument is the URL of a shared scope, or
+// else the name of a bucket, its table and its scope. Each line of its input is a delivery,
 //
 //	SOURCE NUMBER ACTION KEY
 //
