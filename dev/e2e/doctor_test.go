@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
@@ -71,7 +72,7 @@ func TestSaveAfterFailure(t *testing.T) {
 	var mode atomic.Value
 	var requests atomic.Int64
 	mode.Store("honest")
-	proxy := httptest.NewServer(&httputil.ReverseProxy{
+	proxy := httptest.NewUnstartedServer(&httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(target)
 			r.Out.Host = r.In.Host // it is signed
@@ -90,6 +91,9 @@ func TestSaveAfterFailure(t *testing.T) {
 			return nil
 		},
 	})
+	proxy.Config.ReadTimeout = 30 * time.Second // a scope needs a store that drops a stalled body
+	proxy.Config.IdleTimeout = -1
+	proxy.Start()
 	defer proxy.Close()
 	env := serverEnv(m, d)
 	env["AWS_ENDPOINT_URL_S3"], env["S3FENCE_ISSUER"] = proxy.URL, "dynamodb://"+bucket
