@@ -25,12 +25,12 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/dev/realservers/storeclock"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
+	"github.com/s3fence/s3fence/internal/testhelp/storeclock"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/s3store"
 )

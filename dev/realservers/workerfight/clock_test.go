@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/s3fence/s3fence/dev/realservers/storeclock"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
+	"github.com/s3fence/s3fence/internal/testhelp/storeclock"
 )
 
 // pastEveryAttempt is longer than an open attempt blocks its key.

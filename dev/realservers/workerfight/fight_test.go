@@ -19,7 +19,6 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/dev/realservers/storeclock"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
@@ -27,6 +26,7 @@ import (
 	_ "github.com/s3fence/s3fence/internal/testhelp/keepalive"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
+	"github.com/s3fence/s3fence/internal/testhelp/storeclock"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/s3store"
 )
