@@ -102,17 +102,16 @@ func TestSettleUnknownOutcome(t *testing.T) {
 				for name, value := range withTableOf(t, map[string]string{}) {
 					env = append(env, name+"="+value)
 				}
-				stderr := cutShort(t, held, env, tt.stdin, args...)
+				var stderr string
 				if arrives == "before" {
-					letArrive(t, p, held)
+					stderr = cutShortAndArrive(t, p, held, env, tt.stdin, args...)
+				} else {
+					stderr = cutShort(t, held, env, tt.stdin, args...)
 				}
 				exit, stdout, said := runHint(t, "run-again", withJob(stderr, "printf output"), tt.stdin, env...)
 				want := tt.done
 				if arrives == "before" && !strings.HasPrefix(tt.name, "adopt") { // whose parts were thrown away
 					want = "already-applied"
-				}
-				if arrives == "before" && tt.name == "rm -r" { // nothing is left to list
-					want = "done"
 				}
 				if exit != 0 || !strings.Contains(stdout, `"outcome":"`+want+`"`) {
 					t.Errorf("exit code %d, %s%swant %s", exit, stdout, said, want)
@@ -232,11 +231,10 @@ func TestSettleUnderTakenToken(t *testing.T) {
 			deletes := tt.key == "old"
 			method := map[bool]string{false: http.MethodPut, true: http.MethodDelete}[deletes]
 			held := p.Hold(faultproxy.Rule{Method: method, Key: key, Nth: 1, Fault: faultproxy.Fault{Kind: faultproxy.Hold}})
-			stderr := cutShort(t, held, env, "", tt.args("s3://"+bucket+"/"+tt.name+"/")...)
+			stderr := cutShortAndArrive(t, p, held, env, "", tt.args("s3://"+bucket+"/"+tt.name+"/")...)
 			if tt.name == "mv" && !strings.Contains(stderr, " --if-match ") {
 				t.Errorf("the hint could delete a later write:\n%s", stderr)
 			}
-			letArrive(t, p, held)
 			before, missing := g.Stat(t.Context(), key)
 			if exit, stdout, said := runHint(t, "run-again", stderr, "", env...); exit != 0 || !strings.Contains(stdout, tt.says) {
 				t.Errorf("exit code %d, %s%swant %s", exit, stdout, said, tt.says)
@@ -290,11 +288,14 @@ func TestSettleInterruptedSync(t *testing.T) {
 				sync := []string{"sync", "--delete", "--token", run("token", "issue", "--scope", name), source, url}
 				method := map[string]string{"new": http.MethodPut, "old": http.MethodDelete}[key]
 				held := p.Hold(faultproxy.Rule{Method: method, Key: name + "/" + key, Nth: 1, Fault: faultproxy.Fault{Kind: faultproxy.Hold}})
-				if said := cutShort(t, held, env, "", sync...); !strings.Contains(said, "run the sync again") {
-					t.Fatal(said)
-				}
+				var said string
 				if arrives == "before" {
-					letArrive(t, p, held)
+					said = cutShortAndArrive(t, p, held, env, "", sync...)
+				} else {
+					said = cutShort(t, held, env, "", sync...)
+				}
+				if !strings.Contains(said, "run the sync again") {
+					t.Fatal(said)
 				}
 				run(sync...)
 				if arrives == "after" {
@@ -314,11 +315,39 @@ func TestSettleInterruptedSync(t *testing.T) {
 // cutShort runs s3fence, interrupts it at the held request, and expects an unknown outcome.
 func cutShort(t *testing.T, held *faultproxy.Injection, env []string, stdin string, args ...string) (stderr string) {
 	t.Helper()
+	return cutShortInto(t, &drainWatcher{draining: func() {}}, held, env, stdin, args...)
+}
+
+// cutShortAndArrive is [cutShort], but lets the request arrive once the command has given up on it. An owner waits for
+// its requests before it exits, and they expire during that wait, so its request is released when the wait begins.
+func cutShortAndArrive(t *testing.T, p *faultproxy.Proxy, held *faultproxy.Injection, env []string, stdin string, args ...string) (stderr string) {
+	t.Helper()
+	stderr = cutShortInto(t, &drainWatcher{draining: held.Release}, held, env, stdin, args...)
+	letArrive(t, p, held)
+	return stderr
+}
+
+// A drainWatcher collects a command's standard error, and calls draining if the command waits for its requests.
+type drainWatcher struct {
+	said     strings.Builder
+	draining func()
+}
+
+func (w *drainWatcher) Write(b []byte) (int, error) {
+	w.said.Write(b)
+	if strings.Contains(w.said.String(), "waiting for requests in flight") {
+		w.draining()
+	}
+	return len(b), nil
+}
+
+func cutShortInto(t *testing.T, errs *drainWatcher, held *faultproxy.Injection, env []string, stdin string, args ...string) (stderr string) {
+	t.Helper()
 	cmd := exec.CommandContext(t.Context(), exe(), args...)
 	cmd.Env = append(os.Environ(), env...)
 	cmd.Stdin = strings.NewReader(stdin)
-	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
+	var out bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, errs
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -327,14 +356,14 @@ func cutShort(t *testing.T, held *faultproxy.Injection, env []string, stdin stri
 	select {
 	case <-held.Reached():
 	case err := <-ended:
-		t.Fatalf("%q: it ended before: %v\n%s%s", args, err, &out, &errs)
+		t.Fatalf("%q: it ended before: %v\n%s%s", args, err, &out, &errs.said)
 	}
 	if err := cmd.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
 	<-ended
 	if code := cmd.ProcessState.ExitCode(); code != 16 {
-		t.Fatalf("exit code %d, want 16\n%s%s", code, &out, &errs)
+		t.Fatalf("exit code %d, want 16\n%s%s", code, &out, &errs.said)
 	}
-	return errs.String()
+	return errs.said.String()
 }

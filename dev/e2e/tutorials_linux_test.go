@@ -157,6 +157,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/localstack/fencetest"
 	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/worker"
 )
@@ -165,15 +166,14 @@ func TestDuplicateEventWritesNothing(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	client, bucket, table := setUp(t)
-	_, _, err := table.CreateScope(ctx, "convert")
-	check(t, err)
+	fencetest.SharedScope(t, client, table, "convert", "s3://"+bucket+"/out/")
 	deliver := worker.New(s3store.New(client, bucket, nil).Guard(nil), table, "convert", nil).S3(handler(client))
 
 	var record events.S3EventRecord
 	record.S3.Bucket.Name = bucket
 	record.S3.Object = events.S3Object{Key: "in/a", URLDecodedKey: "in/a", Sequencer: "01"}
 	for _, input := range []string{"first", "second"} {
-		_, err = client.PutObject(ctx, &s3.PutObjectInput{Bucket: &bucket, Key: new("in/a"), Body: strings.NewReader(input)})
+		_, err := client.PutObject(ctx, &s3.PutObjectInput{Bucket: &bucket, Key: new("in/a"), Body: strings.NewReader(input)})
 		check(t, err)
 		check(t, deliver(ctx, events.S3Event{Records: []events.S3EventRecord{record}}))
 	}
@@ -192,8 +192,7 @@ func TestRefusals(t *testing.T) {
 			t.Parallel()
 			ctx := t.Context()
 			client, bucket, table := setUp(t)
-			_, _, err := table.CreateScope(ctx, "reports")
-			check(t, err)
+			fencetest.SharedScope(t, client, table, "reports", "s3://"+bucket+"/")
 			g := s3store.New(client, bucket, nil).Guard(nil)
 			older, err := g.Issue(ctx, table, "reports")
 			check(t, err)
@@ -323,9 +322,16 @@ func TestLocalTesting(t *testing.T) {
 				fmt.Sprintf("'%s' -test.v -test.count=3 -test.parallel=8\n", goTests) +
 				`test "$(aws s3 ls)$(aws dynamodb list-tables --output text)" = ""` + "\n" +
 				blockOf(t, testingPage, prepare, "sh") + jobTests
-			follow(t, script+runExample, slices.Clone(env), jobsPrint, `table s3fence: created`, `newer token, number 2\nrefused: stale token 1 `,
+			prints := []string{
+				jobsPrint, `table s3fence: created`,
 				`(?s)(--- PASS: TestPausedOwnerCannotWrite.*){3}`, `(?s)(--- PASS: TestDuplicateEventWritesNothing.*){3}`,
-				`(?s)(--- PASS: TestRefusals/.*){9}`)
+				`(?s)(--- PASS: TestRefusals/.*){9}`,
+			}
+			if section == minio { // the example needs a store that passes the store test
+				script += "unset S3FENCE_NO_PROOF\n" + runExample
+				prints = append(prints, `written with token 2\nrefused: stale token 1 `)
+			}
+			follow(t, script, slices.Clone(env), prints...)
 		})
 	}
 }
