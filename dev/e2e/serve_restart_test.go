@@ -119,9 +119,6 @@ func TestServeRestarts(t *testing.T) {
 			if second.end(17); !strings.Contains(second.logged(), "another serve of scope "+scope+" is using") {
 				t.Errorf("a second serve with the same file: %s", second.logged())
 			}
-			old.stop(syscall.SIGKILL, -1)
-			old.restart()
-			old.does("", "put", key, "after a crash")
 			old.stop(syscall.SIGTERM, 0)
 			old.restart()
 			old.does("after an exit\n", "put", key, "after an exit", "get", key)
@@ -153,7 +150,15 @@ func TestServeRestarts(t *testing.T) {
 			}
 			old.restart()
 			old.does("anew\n", "put", key, "anew", "get", key)
+
+			// The crash comes last, because a newer owner would have to wait for its permit to expire.
+			old.stop(syscall.SIGKILL, -1)
+			old.restart()
+			old.does("", "put", key, "after a crash")
 			old.stop(syscall.SIGTERM, 0)
+			if out := s3fenceSays(t, env, "stat", "--json", key); !strings.Contains(out, `"token":3,`) {
+				t.Errorf("%s: the restart after a crash took a token: %s", scope, out)
+			}
 		}
 	})
 }
