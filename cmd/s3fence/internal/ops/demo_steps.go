@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
@@ -73,22 +74,23 @@ func (s *heldStore) Put(ctx context.Context, key string, req engine.PutRequest) 
 // Head implements engine.Store.
 func (s *heldStore) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
 	obj, err := s.Store.Head(ctx, s.stored(key), opts)
-	return obj, s.unlessMissing(key, err)
+	return s.unlessMissing(key, obj, err)
 }
 
 // Get implements engine.Store.
 func (s *heldStore) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	obj, body, err := s.Store.Get(ctx, s.stored(key), opts)
-	return obj, body, s.unlessMissing(key, err)
+	obj, err = s.unlessMissing(key, obj, err)
+	return obj, body, err
 }
 
-// unlessMissing returns the error of a read of key. S3 returns 403 instead of 404 to callers without list permission. A new
-// prefix contains only what the demo wrote.
-func (s *heldStore) unlessMissing(key string, err error) error {
+// unlessMissing returns the result of a read of key. S3 returns 403 instead of 404 to callers without list permission. A new
+// prefix contains only what the demo wrote. A denial has no date, so the local clock stands in for the store's.
+func (s *heldStore) unlessMissing(key string, obj engine.Object, err error) (engine.Object, error) {
 	if _, ours := s.written.Load(s.stored(key)); !ours && errors.Is(err, engine.ErrDenied) {
-		return engine.ErrNotFound
+		return engine.Object{Date: time.Now().Truncate(time.Second)}, engine.ErrNotFound
 	}
-	return err
+	return obj, err
 }
 
 // removeDemo removes the demo's objects.
