@@ -103,9 +103,9 @@ func counterIn(ts *testscript.TestScript) func(ctx context.Context, scope, name,
 		if err != nil {
 			return err
 		}
-		for attribute := range item.Item { // a counter with a home has other names for its number and its issuer id
-			if strings.HasSuffix(attribute, "_"+name) && name != "table_id" {
-				name = attribute
+		for _, kind := range []string{"exclusive_", "shared_"} { // a counter with a home has other names for its number and its issuer id
+			if item.Item[kind+name] != nil {
+				name = kind + name
 			}
 		}
 		_, err = c.UpdateItem(ctx, &dynamodb.UpdateItemInput{

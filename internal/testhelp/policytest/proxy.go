@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 )
 
 // A Proxy is an S3 endpoint that enforces bucket policies in front of a server that does
@@ -62,13 +63,16 @@ func NewProxy(t testing.TB, target string, principals map[string]string, policie
 		Transport:     &http.Transport{DisableCompression: true},
 		FlushInterval: -1,
 	}
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if action, sid := p.denies(r); sid != "" {
 			refuse(w, r, action, sid)
 			return
 		}
 		through.ServeHTTP(w, r)
 	}))
+	// The store test needs an endpoint that drops a request whose body has stalled.
+	s.Config.ReadTimeout, s.Config.IdleTimeout = 40*time.Second, time.Hour
+	s.Start()
 	t.Cleanup(s.Close)
 	p.URL = s.URL
 	return p
