@@ -547,14 +547,17 @@ func TestRunRenewalFails(t *testing.T) {
 			cut := p.Add(faultproxy.Rule{Op: "UpdateItem", Times: faultproxy.Forever, Fault: faultproxy.Fault{Kind: kind}})
 			wantStopped(t, job)
 			begin(t, nil, dynamoEnv(d), "run", "--guard-s3=false", "--issuer", table, "--scope", "s", "--wait", "10m", "--", "true").end(0)
-			wantStopped(t, job)
+			// If run has found the successor's claim, it has already killed the job, and ps prints nothing.
+			state, _ := exec.CommandContext(t.Context(), "ps", "-o", "stat=", "-p", strconv.Itoa(job)).Output()
+			if len(state) > 0 && state[0] != 'T' && state[0] != 'Z' {
+				t.Errorf("the job has the state %s", state)
+			}
 			cut.Remove()
 			if said := r.end(10); said != "" {
 				t.Errorf("the job woke up, and said %q", said)
 			}
-			if s := r.stderr(); !strings.Contains(s, "s3fence: lease lost: scope s, token 1: taken over by ") {
-				t.Errorf("it said:\n%s", s)
-			}
+			// Either a heartbeat or a read of the fence is the first to find the successor.
+			submatch(t, `s3fence: lease lost: scope s, token 1: (taken over|the scope is claimed with 2) by `, r.stderr())
 		})
 	}
 }
