@@ -76,9 +76,13 @@ func TestEnforcedScripts(t *testing.T) {
 	// In a group of their own, since scripts run in parallel with what follows.
 	t.Run("scripts", func(t *testing.T) { runScripts(t, "testdata/enforced", env) })
 
-	// Only doctor sends denied requests, under its own prefix, to test the store. The
-	// script also tries once to save a profile as a writer.
+	// Doctor sends denied requests, under its own prefix, to test the store. The
+	// script also tries once to save a profile as a writer. A writer that checks the counters' bucket
+	// may delete nothing there, so it leaves the check's empty objects behind.
 	for _, d := range p.Denied() {
+		if strings.HasPrefix(d, "s3:DeleteObject arn:aws:s3:::"+counters+"/.s3fence/staging/check/") {
+			continue
+		}
 		if !strings.Contains(d, "/.s3fence/probe-") && !strings.HasSuffix(d, "/.s3fence/profile.json DenyProfile") {
 			t.Errorf("a command was denied %s", d)
 		}
