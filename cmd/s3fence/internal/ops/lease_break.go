@@ -47,7 +47,7 @@ A numbered scope has no lease. To replace its owner, run a command with a higher
   s3fence lease break s3://bucket/reports/ --yes --owner 'incident 4711'
 
   # 3. break the lease of a named scope
-  s3fence lease break --scope nightly/totals`,
+  s3fence lease break --scope nightly/sales`,
 		Args: cli.AtMostOneURL,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return leaseBreak(c.Context(), op, yes)
