@@ -598,7 +598,8 @@ handler({"id": "1", "source": "s", "detail-type": "t", "time": "2030-01-01T00:00
 				return string(out), err
 			}
 			said, _ := invoke()
-			a.paste(t, submatch(t, `: (s3fence init .*)`, cmp.Or(hintLine.FindString(said), said))) // the error of a URL has its fix in the message
+			create := submatch(t, `: (s3fence init .*)`, cmp.Or(hintLine.FindString(said), said)) // the error of a URL has its fix in the message
+			a.paste(t, strings.Replace(create, "/PREFIX/", "/out/", 1))
 			if said, err := invoke(); err != nil {
 				t.Errorf("%v: %s", err, said)
 			}

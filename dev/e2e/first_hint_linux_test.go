@@ -77,7 +77,7 @@ func mistakes() []mistake {
 		name: "a mistyped name of a shared scope", setUp: []string{"init --issuer " + teamTable + " --workers --scope uploads PROD/in/"}, only: []string{"put"},
 		working: task{scope: "uploads", key: "PROD/in/k"},
 		wrong:   task{scope: "uplaods", key: "PROD/in/k"}, //nolint:misspell // the mistake
-		want:    `if you meant scope uploads`,
+		want:    `belongs to scope uploads.*\n.*to write in scope uploads`,
 	}, {
 		name: "a mistyped name of a numbered scope", setUp: []string{"init --numbered --scope site --exclusive PROD/site/"}, working: site, only: []string{"put"},
 		wrong: task{scope: "stie", key: site.key, issuer: site.issuer, numbered: true},
