@@ -76,6 +76,8 @@ func TestExamplesRun(t *testing.T) {
 				if !strings.Contains(script, "--quick") { // a full run takes 10 s
 					script = strings.ReplaceAll(script, "s3fence doctor ", "s3fence doctor --quick ")
 				}
+				// In a shared scope it would wait for five minutes.
+				script = regexp.MustCompile(`s3fence leave --yes --scope .*`).ReplaceAllString(script, "$0 --no-wait && false || test $$? = 17")
 				// It serves until it is signalled.
 				script = strings.ReplaceAll(script, "s3fence serve ", "briefly ")
 				if strings.Contains(script, "TOKEN") {
