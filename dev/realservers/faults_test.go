@@ -196,8 +196,13 @@ func TestStrippedMetadata(t *testing.T) {
 			through, _ := behind(t, m, "PUT key=k strip-headers=x-amz-meta-*\nPUT key=k drop-answer")
 			toks := own(t, open(t, m, bucket), 1)
 			_, err := guardOn(open(t, through, bucket), shortBackoff).Put(t.Context(), toks[0], "k", engine.Bytes([]byte("x")), nil)
-			if engine.ReasonOf(err) != engine.ErrOutcomeUnknown || !errors.Is(err, engine.ErrUnfenced) {
-				t.Errorf("got %v", err)
+			if err != nil {
+				t.Fatal(err)
+			}
+			// The first request has left an unfenced object, which the retry must have replaced.
+			info, err := guardOn(open(t, m, bucket), shortBackoff).Stat(t.Context(), "k")
+			if err != nil || info.Record == nil || info.Record.Number != toks[0].Number() {
+				t.Errorf("the object has the record %v: %v", info.Record, err)
 			}
 		})
 	}
