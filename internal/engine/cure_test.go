@@ -8,7 +8,7 @@ import (
 )
 
 func TestCureWords(t *testing.T) {
-	if got := (engine.Cure{Kind: engine.CureOwnScope, Scope: "nightly"}).String(); got != "write the object in its own scope, nightly" {
+	if got := (engine.Cure{Kind: engine.CureMakeScope, Scope: "nightly"}).String(); got != "if scope nightly is new, create its counter" {
 		t.Error(got)
 	}
 }

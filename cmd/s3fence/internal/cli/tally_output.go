@@ -62,9 +62,7 @@ func (t *Tally) hint(worst error) {
 			worst = engine.WithCures(worst, cures...)
 		}
 	}
-	cmd := t.reporter.Invocation("")
-	cmd.Wrote = t.Wrote()
-	t.reporter.hint(cmd, worst)
+	t.reporter.hint(t.reporter.Invocation(""), worst)
 }
 
 // Finish prints the summary and returns the error to exit with.
