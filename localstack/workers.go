@@ -46,7 +46,7 @@ func (t workerTable) ForURLScope(ctx context.Context, bucket engine.Store, scope
 func (t workerTable) CreateAtFirstUse(ctx context.Context, g *engine.Guard, scope, url string) error {
 	_, err := issuer.InitShared(ctx, g, t.Local, scope, issuer.SharedOptions{Owns: []string{url}, FirstUse: true})
 	if _, ofURL := scopename.Bucket(scope); !ofURL && engine.ReasonOf(err) != "" {
-		err = fmt.Errorf("%w; an unknown name would own the whole bucket, so give it its prefixes with: s3fence init --workers --scope %s PREFIX...", err, scope)
+		err = fmt.Errorf("%w; an unknown name would own the whole bucket, so use s3fence init --workers --scope %s PREFIX... to give it its prefixes", err, scope)
 	}
 	return err
 }

@@ -20,7 +20,7 @@ func isItem(own string) bool { return itemName.MatchString(own) }
 func (a *auditor) checkItem(ctx context.Context, deleted run) error {
 	scope := unescapeScope.Replace(itemName.FindStringSubmatch(a.key.own)[1])
 	if !deleted.newest || engine.CheckScope(scope) != nil {
-		return nil
+		return nil //nolint:nilerr // a key with an invalid name is no scope's item
 	}
 	f, err := a.exclusive(ctx, scope)
 	if f == nil || engine.IsLeft(f.Claim()) || !strings.Contains(a.key.own, "/key/"+f.Issuer.String()+"/") {

@@ -106,10 +106,10 @@ const fenceMaxAge = time.Second
 // refreshTimeout bounds a read of the fence on which safety does not depend.
 const refreshTimeout = 5 * time.Second
 
-// refresh reads the fence, unless the last read is younger than maxAge. Concurrent calls share one
+// refresh reads the fence, unless the last read is younger than fenceMaxAge. Concurrent calls share one
 // read. Its only purpose is to notice a newer owner early, so a failure is just logged.
-func (h *holder) refresh(ctx context.Context, maxAge time.Duration) {
-	if h.age() < maxAge {
+func (h *holder) refresh(ctx context.Context) {
+	if h.age() < fenceMaxAge {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
@@ -119,7 +119,7 @@ func (h *holder) refresh(ctx context.Context, maxAge time.Duration) {
 		return
 	}
 	defer unlock()
-	if h.age() < maxAge {
+	if h.age() < fenceMaxAge {
 		return
 	}
 	if _, err := h.read(ctx); err != nil {

@@ -47,7 +47,7 @@ func (h *holder) upkeep() {
 		return yes
 	}
 	if h.mayHaveEntry() && !due() {
-		h.refresh(ctx, upkeepInterval)
+		h.refresh(ctx)
 	}
 	var err error
 	if due() {

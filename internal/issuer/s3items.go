@@ -51,10 +51,11 @@ type itemCache struct {
 	items bounded.Map[string, storedItem]
 }
 
-func (c *itemCache) get(key string) (storedItem, bool) {
+func (c *itemCache) get(key string) storedItem {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.items.Get(key)
+	item, _ := c.items.Get(key)
+	return item
 }
 
 func (c *itemCache) put(key string, item storedItem) {
@@ -97,7 +98,7 @@ func (t bucketTable) readItemOnce(ctx context.Context, key string) (storedItem, 
 	}
 
 	obj, err := t.store.Head(ctx, key, engine.HeadOptions{})
-	switch known, _ := t.items.get(key); {
+	switch known := t.items.get(key); {
 	case errors.Is(err, guard.ErrNotFound) && obj.DeleteMarker:
 		return storedItem{}, damaged("was deleted without s3fence; remove its delete marker, and any lifecycle rule that expires such objects")
 	case errors.Is(err, guard.ErrNotFound):
@@ -145,7 +146,7 @@ func (t bucketTable) RemoveAttribute(ctx context.Context, key engine.ItemKey, na
 
 // updateItem applies edit to the item at key by compare-and-swap, until that succeeds, or edit returns false for the current item.
 func (t bucketTable) updateItem(ctx context.Context, key string, edit func(engine.ItemAttributes) bool) (updated bool, err error) {
-	item, _ := t.items.get(key)
+	item := t.items.get(key)
 	current := false
 	for failures := 0; ; current = true {
 		next := make(engine.ItemAttributes)

@@ -44,7 +44,7 @@ func (s *Scope) CheckOwnable(ctx context.Context, g *engine.Guard) error {
 // unused, or is a numbered one that does not exist.
 func (s *Scope) findKind(ctx context.Context, g *engine.Guard) (err error) {
 	if s.Token.Home() != "" || s.URL != "" || s.ForWorkers() || s.unused != nil || (s.Numbered() && s.Site.Home == "") {
-		return nil
+		return nil //nolint:nilerr // unused is a finding about the scope, which only some callers report
 	}
 	if g == nil {
 		if g, err = s.RootGuard(ctx); err != nil {

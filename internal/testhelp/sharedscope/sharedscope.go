@@ -70,24 +70,30 @@ type table struct{ *Issuer }
 // highest is the last number that a counter claims to have issued.
 const highest = math.MaxInt64 - 2
 
+// ReadCounter implements [engine.WorkerTable].
 func (t table) ReadCounter(context.Context, string) (engine.Counter, error) {
 	return engine.Counter{Issuer: t.id, Number: highest, Shared: true}, nil
 }
 
+// ForURLScope implements [engine.WorkerTable].
 func (table) ForURLScope(context.Context, engine.Store, string) (engine.Issuer, error) {
 	return nil, nil
 }
 
+// LastIssued implements [engine.WorkerTable].
 func (table) LastIssued(context.Context, engine.Record) (int64, error) { return highest, nil }
 
+// ForgetEvent implements [engine.WorkerTable].
 func (table) ForgetEvent(context.Context, engine.Token, string) error { return nil }
 
+// GetItem implements [engine.WorkerTable].
 func (t table) GetItem(ctx context.Context, key engine.ItemKey) (engine.ItemAttributes, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return maps.Clone(t.items[key]), ctx.Err()
 }
 
+// SwapItem implements [engine.WorkerTable].
 func (t table) SwapItem(_ context.Context, key engine.ItemKey, change engine.ItemChange) (bool, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -100,6 +106,7 @@ func (t table) SwapItem(_ context.Context, key engine.ItemKey, change engine.Ite
 	return true, nil
 }
 
+// RemoveAttribute implements [engine.WorkerTable].
 func (t table) RemoveAttribute(_ context.Context, key engine.ItemKey, name string) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -107,6 +114,7 @@ func (t table) RemoveAttribute(_ context.Context, key engine.ItemKey, name strin
 	return nil
 }
 
+// Items implements [engine.WorkerTable].
 func (t table) Items(_ context.Context, prefix engine.ItemKey) iter.Seq2[engine.Item, error] {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -125,6 +133,7 @@ func (t table) Items(_ context.Context, prefix engine.ItemKey) iter.Seq2[engine.
 	}
 }
 
+// DeleteItem implements [engine.WorkerTable].
 func (t table) DeleteItem(_ context.Context, key engine.ItemKey) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
