@@ -43,11 +43,12 @@ func counterIn(ts *testscript.TestScript) func(ctx context.Context, scope, name,
 				return err
 			}
 			defer db.Close()
-			if name == "" {
+			switch name {
+			case "":
 				_, err = db.ExecContext(ctx, "DELETE FROM scopes WHERE scope = ?", scope)
-			} else if name == "number" { // a counter whose issuer id has a mark stores the complement
+			case "number": // a counter whose issuer id has a mark stores the complement
 				_, err = db.ExecContext(ctx, "UPDATE scopes SET number = IIF(length(issuer) > 16, ~CAST(?1 AS INTEGER), ?1) WHERE scope = ?2", value, scope)
-			} else {
+			default:
 				_, err = db.ExecContext(ctx, "UPDATE scopes SET "+name+" = ? WHERE scope = ?", value, scope)
 			}
 			return err

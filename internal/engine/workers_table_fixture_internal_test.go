@@ -14,11 +14,11 @@ import (
 )
 
 // forWorkers keeps the embedded field unexported.
-type forWorkers = private.Value[WorkerTable]
+type forWorkers = private.Value[WorkerTable] //nolint:unused // private.Field reaches it
 
 // A MemTable is an [EventIssuer] that keeps one counter, its events and the key items in memory.
 type MemTable struct {
-	forWorkers
+	forWorkers //nolint:unused // private.Field reaches it
 	// Counter is that of every scope. Its number is above those of the tokens that the tests make up.
 	Counter Counter
 	// Refusal, unless nil, is the response to every request for the counter.

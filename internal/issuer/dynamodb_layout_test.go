@@ -25,7 +25,7 @@ func counterAttributes(t *testing.T, client *dynamodb.Client, table string) map[
 	attributes := make(map[string]string)
 	for _, item := range scanned.Items {
 		for name, value := range item {
-			if item["table_id"] == nil || item["number"] == nil || !(strings.HasSuffix(name, "issuer") || strings.HasSuffix(name, "number") || strings.HasSuffix(name, "home")) {
+			if item["table_id"] == nil || item["number"] == nil || (!strings.HasSuffix(name, "issuer") && !strings.HasSuffix(name, "number") && !strings.HasSuffix(name, "home")) {
 				continue
 			}
 			switch v := value.(type) {

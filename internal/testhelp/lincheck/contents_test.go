@@ -67,7 +67,7 @@ func runContents(t *testing.T, seed uint64, ownItems bool, told map[string]int) 
 		r := lincheck.Rand(seed, -4)
 		faults := maps.Clone(sharedFaults)
 		maps.Copy(faults, dawdling)
-		level, pace := 1+r.IntN(2), oneOf[time.Duration](r, 1, 30, 600)
+		level, pace := 1+r.IntN(2), oneOf(r, 1, 30, 600)
 		counter := newSharedScope(t)
 		var wg sync.WaitGroup
 		for process := range 4 {
@@ -84,7 +84,7 @@ func runContents(t *testing.T, seed uint64, ownItems bool, told map[string]int) 
 			wg.Go(func() {
 				for event := range 4 {
 					r := lincheck.Rand(seed, -4, process, event)
-					time.Sleep(pace * lincheck.Pause(r))
+					time.Sleep(time.Duration(pace) * lincheck.Pause(r))
 					tok, err := counter.Issue(t.Context(), sharedName)
 					if err != nil {
 						t.Error(err)
@@ -117,9 +117,9 @@ func runContents(t *testing.T, seed uint64, ownItems bool, told map[string]int) 
 }
 
 // handle makes the writes of one job.
-func (run *contentRun) handle(ctx context.Context, r *rand.Rand, g *engine.Guard, tok engine.Token, pace time.Duration) {
+func (run *contentRun) handle(ctx context.Context, r *rand.Rand, g *engine.Guard, tok engine.Token, pace int) {
 	for sequence := int64(1); sequence <= 4; sequence++ {
-		time.Sleep(pace * lincheck.Pause(r))
+		time.Sleep(time.Duration(pace) * lincheck.Pause(r))
 		key, kind, o := oneOf(r, contentKeys...), oneOf(r, "put", "put", "put", "copy", "delete"), engine.PutOptions{Sequence: sequence}
 		var res engine.Result
 		var err error
