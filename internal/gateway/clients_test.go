@@ -268,8 +268,8 @@ func TestClientS3cmd(t *testing.T) {
 		p.does("", cmd("get", "--force", "s3://{bucket}/s3cmd/"+f, f+".s3cmd")...)
 	}
 	p.does("s3cmd/large", cmd("ls", "-r", "s3://{bucket}/")...)
-	// It copies, and then sets an ACL, which no token covers.
-	p.fails("PutObjectAcl", cmd("cp", "s3://{bucket}/s3cmd/small", "s3://{bucket}/s3cmd/copy")...)
+	// It copies, and then sets an ACL, which the owner's permit covers.
+	p.does("remote copy", cmd("cp", "s3://{bucket}/s3cmd/small", "s3://{bucket}/s3cmd/copy")...)
 	p.holdsFile("s3cmd/copy", "small")
 	p.does("delete", cmd("rm", "s3://{bucket}/s3cmd/copy")...)
 	old.fails("stale token", cmd("put", "small", "s3://{bucket}/taken")...)
