@@ -69,7 +69,7 @@ var exceptions = []exception{
 	{"internal/engine/profile_save.go", "Put", "the profile under .s3fence/, which is replaced by compare-and-swap"},
 	{"guard/publish/garbage.go", "Delete", "a file that no manifest can name any more, at a key that nobody writes twice"},
 	{"internal/issuer/lease_s3.go", "DeleteVersion", "replaced versions of a counter, under .s3fence/"},
-	{"internal/issuer/exclusive.go", "Put", "the signpost under .s3fence/, which only makes writers refuse"},
+	{"internal/issuer/legacy_signpost.go", "Put", "the signpost under .s3fence/, which only makes writers refuse"},
 
 	{"internal/storetest/probe/", "", "scratch keys in a random folder under .s3fence/"},
 	{"internal/storetest/storecheck/scratch.go", "Put Delete DeleteVersion", "scratch keys under .s3fence/staging/"},
@@ -100,6 +100,8 @@ var exceptions = []exception{
 	{"internal/testhelp/faulty/faulty.go", "Put", "a Store for tests"},
 	{"internal/testhelp/likeaws/likeaws.go", "NewSingleHostReverseProxy ServeHTTP", "a proxy for tests"},
 	{"internal/testhelp/faultproxy/forward.go", "RoundTrip", "a proxy for tests"},
+	{"internal/testhelp/storeclock/", "forward RoundTrip", "a proxy for tests"},
+	{"internal/testhelp/unconverted/", "Put", "writes an older release's objects into a bucket of the test"},
 	{"localstack/fencetest/", "CreateBucket DeleteObject DeleteBucket", "creates and removes a bucket of the test"},
 	{"internal/testhelp/servers/", "", "starts the servers of tests, and empties their buckets"},
 	{"internal/testhelp/policytest/proxy.go", "ServeHTTP", "a proxy for tests"},

@@ -143,6 +143,16 @@ func open(t *testing.T) *localstack.Local {
 	return l
 }
 
+// openExclusive is open with an exclusive scope that owns the bucket.
+func openExclusive(t *testing.T) *localstack.Local {
+	t.Helper()
+	l := open(t)
+	if _, err := issuer.InitExclusive(t.Context(), guard.New(l.Store("bucket"), nil), l, scope, issuer.ExclusiveOptions{Owns: []string{"s3://bucket/"}}); err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
 var errDown = errors.New("the network is down")
 
 // down is a store that can't be reached.
@@ -152,11 +162,14 @@ func (down) Head(context.Context, string, engine.HeadOptions) (engine.Object, er
 	return engine.Object{}, errDown
 }
 
-func TestOperations(t *testing.T) {
-	l, tel := open(t), listen(t, otels3fence.Options{})
+func TestOperations(t *testing.T) { synctest.Test(t, testOperations) }
+
+func testOperations(t *testing.T) {
+	l, tel := openExclusive(t), listen(t, otels3fence.Options{})
 	store := l.Store("bucket")
 	opts := guard.Options{Observer: tel, MaxAttempts: 1, RootStore: store}
 	g, unreachable := guard.New(store, &opts), guard.New(front.Seal(down{front.Unseal(store)}), &opts)
+	defer func() { _ = errors.Join(g.Release(t.Context()), unreachable.Release(t.Context())) }()
 	late, err := g.OpenSession(t.Context(), l, scope, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -183,17 +196,16 @@ func TestOperations(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	fence := len(`{"s3fence_scope":1,"scope":"nightly/report","issuer":"0123456789abcdef","token":1,"sequence":1,"write_id":"0123456789abcdef0123456789abcdef"}` + "\n")
 	wantSpans(t, tel.said(),
 		"s3fence issue operation=issue scope=nightly/report outcome=issued requests=0 token=1",
-		fmt.Sprintf("s3fence claim operation=claim scope=nightly/report url=report.json outcome=claimed requests=2 token=1 sequence=1 bytes=%d", fence),
+		"s3fence claim operation=claim scope=nightly/report url=report.json outcome=claimed requests=0 token=1 sequence=1 bytes=0",
 		"s3fence put operation=put scope=nightly/report url=k outcome=created requests=2 token=1 sequence=1 bytes=5",
 		"s3fence issue operation=issue scope=nightly/report outcome=issued requests=0 token=2",
-		fmt.Sprintf("s3fence claim operation=claim scope=nightly/report url=report.json outcome=claimed requests=2 token=2 sequence=1 bytes=%d", fence),
+		"s3fence claim operation=claim scope=nightly/report url=report.json outcome=claimed requests=0 token=2 sequence=1 bytes=0",
 		"s3fence put operation=put scope=nightly/report url=k outcome=replaced requests=2 token=2 sequence=1 bytes=3",
-		"s3fence put operation=put scope=nightly/report url=k outcome=refused requests=1 reason=stale token=1 sequence=2 held.token=2",
+		"s3fence put operation=put scope=nightly/report url=k outcome=refused requests=0 reason=stale token=1 sequence=2 held.token=2",
 		"s3fence put operation=put scope=nightly/report url=k outcome=failed requests=1 reason=failed token=2 sequence=9 ERROR put s3://bucket/k: observe the object: the network is down",
-		"s3fence put operation=put scope=nightly/report url=k outcome=failed requests=0 reason=interrupted token=2 sequence=2 ERROR put s3://bucket/k: context canceled")
+		"s3fence put operation=put scope=nightly/report url=k outcome=failed requests=0 reason=interrupted token=2 sequence=2 ERROR put s3://bucket/k: observe the object: context canceled")
 
 	const operation, outcome, reason = "s3fence.operation=", ",s3fence.outcome=", ",s3fence.reason="
 	wantSeries(t, tel.counts(t, "s3fence.operations"), map[string]int64{
@@ -215,14 +227,14 @@ func TestOperations(t *testing.T) {
 	})
 	wantSeries(t, tel.counts(t, "s3fence.operation.requests"), map[string]int64{
 		operation + "issue" + outcome + "issued":  0,
-		operation + "claim" + outcome + "claimed": 4,
+		operation + "claim" + outcome + "claimed": 0,
 		operation + "put" + outcome + "created":   2,
 		operation + "put" + outcome + "replaced":  2,
-		operation + "put" + outcome + "refused":   1,
+		operation + "put" + outcome + "refused":   0,
 		operation + "put" + outcome + "failed":    1,
 	})
 	wantSeries(t, tel.counts(t, "s3fence.written"), map[string]int64{
-		operation + "claim" + outcome + "claimed": int64(2 * fence),
+		operation + "claim" + outcome + "claimed": 0,
 		operation + "put" + outcome + "created":   5,
 		operation + "put" + outcome + "replaced":  3,
 	})
@@ -306,10 +318,11 @@ func TestSpansNest(t *testing.T) {
 		t.Fatal(err)
 	}
 	g := guard.New(front.Seal(traced{front.Unseal(l.Store("bucket")), tracer}), &guard.Options{Observer: observer, RootStore: l.Store("bucket")})
-	tok, err := l.Issue(t.Context(), scope)
+	tok, err := g.Issue(t.Context(), l, scope)
 	if err != nil {
 		t.Fatal(err)
 	}
+	spans.Reset()
 	ctx, caller := tracer.Start(t.Context(), "job")
 	_, err = g.Put(ctx, tok, "k", guard.Bytes(nil), nil)
 	caller.End()
@@ -330,8 +343,10 @@ func TestSpansNest(t *testing.T) {
 }
 
 func TestConcurrent(t *testing.T) {
-	l, tel := open(t), listen(t, otels3fence.Options{})
-	s, err := guard.New(l.Store("bucket"), &guard.Options{Observer: tel}).OpenSession(t.Context(), l, scope, nil)
+	l, tel := openExclusive(t), listen(t, otels3fence.Options{})
+	g := guard.New(l.Store("bucket"), &guard.Options{Observer: tel})
+	defer func() { _ = g.Release(t.Context()) }()
+	s, err := g.OpenSession(t.Context(), l, scope, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -86,10 +86,10 @@ func everyWrite(t *testing.T, s *s3store.AWSAdapter, check func(name string, wan
 		}
 		check(name, want)
 	}
-	metadata := map[string]string{engine.RecordKey: "record", engine.RecentKey: "ledger", "fence-position": "7", "theirs": "x"}
+	metadata := map[string]string{engine.RecordKey: "record", "fence-position": "7", "theirs": "x"}
 	h := engine.Headers{Metadata: metadata}
 	ours := func(more ...string) map[string]string {
-		want := map[string]string{"X-Amz-Meta-Fence-Token": "record", "X-Amz-Meta-Fence-Recent": "ledger", "X-Amz-Meta-Fence-Position": "7"}
+		want := map[string]string{"X-Amz-Meta-Fence-Token": "record", "X-Amz-Meta-Fence-Position": "7"}
 		for pair := range slices.Chunk(more, 2) {
 			want[pair[0]] = pair[1]
 		}
@@ -115,7 +115,7 @@ func everyWrite(t *testing.T, s *s3store.AWSAdapter, check func(name string, wan
 	done("copy", err, map[string]string{"X-Amz-Copy-Source-If-Match": `"e1"`})
 	_, err = s.DeleteWithin(ctx, "k", engine.DeleteRequest{Limit: longAgo, ETag: `"e1"`})
 	done("delete", err, map[string]string{"If-Match": `"e1"`})
-	if len(metadata) != 4 || metadata[engine.RecordKey] != "record" {
+	if len(metadata) != 3 || metadata[engine.RecordKey] != "record" {
 		t.Errorf("the caller's metadata became %v", metadata)
 	}
 }

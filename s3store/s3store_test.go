@@ -24,7 +24,6 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -620,7 +619,6 @@ func TestSettings(t *testing.T) {
 	none := failed(404, "ServerSideEncryptionConfigurationNotFoundError")
 	for _, c := range []struct {
 		name       string
-		unique     bool
 		versioning answer
 		encryption answer
 		want       engine.Settings
@@ -634,8 +632,6 @@ func TestSettings(t *testing.T) {
 			want: engine.Settings{Versioning: engine.VersioningOn, Requests: 2}},
 		{name: "denied", versioning: failed(403, "AccessDenied"), encryption: failed(403, "AccessDenied"), want: engine.Settings{Requests: 2}},
 		{name: "unsupported", versioning: failed(501, "NotImplemented"), encryption: failed(405, "MethodNotAllowed"), want: engine.Settings{Requests: 2}},
-		{name: "unique", unique: true, versioning: vers(""), encryption: failed(500, "InternalError"),
-			want: engine.Settings{Versioning: engine.VersioningOff, UniqueETags: true, Requests: 1}},
 		{name: "no bucket", versioning: failed(404, "NoSuchBucket"), want: engine.Settings{Requests: 1}, err: engine.ErrNoBucket, fails: true},
 		{name: "out of order", versioning: failed(500, "InternalError"), want: engine.Settings{Requests: 1}, fails: true},
 		{name: "out of order later", versioning: vers(""), encryption: failed(503, "SlowDown"),
@@ -651,7 +647,7 @@ func TestSettings(t *testing.T) {
 					w.WriteHeader(a.status)
 					_, _ = io.WriteString(w, a.body)
 				})
-				got, err := sdk.open(client{url: r.URL, opts: &s3store.Options{UniqueETags: c.unique}}, t).Settings(t.Context())
+				got, err := sdk.open(client{url: r.URL}, t).Settings(t.Context())
 				if got != c.want || (err != nil) != c.fails || c.err != nil && !errors.Is(err, c.err) {
 					t.Errorf("got %+v %v, want %+v %v", got, err, c.want, c.err)
 				}
@@ -705,8 +701,8 @@ func TestSettingsReportTheEncryptionOfWrites(t *testing.T) {
 		_, _ = io.WriteString(w, answer)
 	})
 	for _, sdk := range sdks {
-		for o, want := range map[s3store.Options]string{{}: "aws:kms ", {SSE: "AES256"}: "AES256 ", {SSE: "aws:kms", SSEKMSKeyID: "ours"}: "aws:kms ours"} {
-			if set, err := sdk.open(client{url: r.URL, opts: &o}, t).Settings(t.Context()); err != nil || set.DefaultSSE+" "+set.DefaultKMSKeyID != want {
+		for o, want := range map[s3store.Options]string{{}: "aws:kms", {SSE: "AES256"}: "AES256"} {
+			if set, err := sdk.open(client{url: r.URL, opts: &o}, t).Settings(t.Context()); err != nil || set.DefaultSSE != want {
 				t.Errorf("%s with %+v: %+v, %v", sdk.name, o, set, err)
 			}
 		}
@@ -766,10 +762,6 @@ func TestCopyThroughAnAccessPoint(t *testing.T) {
 
 // An adoption or a move would drop an object's annotations, so neither begins.
 func TestAnnotatedObjectsStay(t *testing.T) {
-	tok, err := engine.ParseToken("f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5fde")
-	if err != nil {
-		t.Fatal(err)
-	}
 	for name, c := range map[string]struct {
 		status  int
 		listing string
@@ -781,7 +773,8 @@ func TestAnnotatedObjectsStay(t *testing.T) {
 		"unsupported": {501, "", ""},
 	} {
 		var writes int
-		g := vouched.Guard(onAWS("bucket", func(w http.ResponseWriter, r *http.Request) {
+		g, tok := owningGuard(t, onAWS("bucket", func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Date", time.Now().UTC().Format(http.TimeFormat))
 			switch q := r.URL.Query(); {
 			case r.Method == http.MethodPut || r.Method == http.MethodPost:
 				writes++
@@ -795,7 +788,7 @@ func TestAnnotatedObjectsStay(t *testing.T) {
 				_, _ = io.WriteString(w, "<Tagging><TagSet/></Tagging>")
 			case r.URL.Path == "/old" || r.URL.Path == "/fenced":
 				if r.URL.Path == "/fenced" {
-					record := engine.Record{Issuer: tok.Issuer(), Scope: tok.Scope(), Number: 1, Sequence: 1, WriteID: engine.WriteID{1}, State: engine.Live}
+					record := engine.Record{Issuer: testID, Scope: "s", Number: 1, Sequence: 1, WriteID: engine.WriteID{1}, State: engine.Live}
 					w.Header().Set("X-Amz-Meta-"+engine.RecordKey, record.String())
 				}
 				w.Header().Set("ETag", `"e"`)
@@ -805,7 +798,7 @@ func TestAnnotatedObjectsStay(t *testing.T) {
 			default:
 				xmlError(w, r, 404, "NoSuchKey", "")
 			}
-		}), nil)
+		}), engine.Options{})
 		for op, do := range map[string]func() error{
 			"adopt": func() error { _, err := g.Adopt(t.Context(), tok, "old", nil); return err },
 			"move":  func() error { _, _, err := g.Move(t.Context(), tok, "new", "fenced", nil); return err },

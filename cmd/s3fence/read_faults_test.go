@@ -189,7 +189,7 @@ func busyStore(t *testing.T) *memoryS3 {
 		s.store(path, []byte(path), nil, fmt.Sprintf(`"%x"`, md5.Sum([]byte(path))))
 	}
 	for _, line := range []string{
-		"init " + sharedLogs + " s3://data",
+		"init --workers " + sharedLogs + " s3://data/logs/",
 		"put -r " + sharedLogs + " files s3://data/logs/",
 		"put -r " + exclusiveOut + " files s3://data/out/",
 		"publish --scope s3://data/sets/ files s3://data/sets",
@@ -215,7 +215,7 @@ func ordinaryCommands() []string {
 		"Own",
 		"init --scope s3://data/new/",
 		"init --scope named --issuer s3://data --exclusive s3://data/new/",
-		"init --scope more --issuer s3://data s3://data",
+		"init --workers --scope more --issuer s3://data s3://data/more/",
 		"put --scope s3://data/new/ files/a s3://data/new/a",
 		"put --scope s3://data/www/ --number 1 files/a s3://data/www/a",
 		"publish --append --scope s3://data/sets/ files s3://data/sets",
@@ -233,7 +233,7 @@ func ordinaryCommands() []string {
 		"lease show s3://data/out/",
 		"leave --yes s3://data/out/",
 		"sync --delete files s3://data/out/sub/ " + exclusiveOut,
-		"adopt " + sharedLogs + " s3://data/logs/plain",
+		"adopt " + exclusiveOut + " s3://data/out/plain",
 	}
 	for scope, prefix := range map[string]string{exclusiveOut: "s3://data/out/", sharedLogs: "s3://data/logs/"} {
 		for _, line := range []string{

@@ -16,6 +16,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -33,7 +34,6 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -64,8 +64,8 @@ type audited struct {
 	store       engine.Store
 }
 
-// fillForAudit creates n objects in the guard's format, with one request each. It writes
-// one more through the guard and then overwrites it without the guard.
+// fillForAudit creates n objects in the guard's format, with one request each. One more
+// gets two versions in order, and then one with a lower number.
 func fillForAudit(t *testing.T, m *servers.Server, tokens []engine.Token, n int) audited {
 	t.Helper()
 	ctx := t.Context()
@@ -104,18 +104,14 @@ func fillForAudit(t *testing.T, m *servers.Server, tokens []engine.Token, n int)
 	}
 	close(keys)
 	wg.Wait()
-	g := vouched.Guard(a.store, nil)
 	last := tokens[len(tokens)-3:]
-	for _, tok := range []engine.Token{last[0], last[2]} {
-		if _, err := g.Put(ctx, tok, a.key, engine.Bytes([]byte("owner "+tok.String())), &engine.PutOptions{SSE: "aws:kms"}); err != nil {
+	for _, tok := range []engine.Token{last[0], last[2], last[1]} {
+		r := engine.Record{Issuer: tok.Issuer(), Scope: auditScope, Number: tok.Number(), Sequence: 1, WriteID: engine.WriteID{9, byte(tok.Number())}, State: engine.Live}
+		if _, err := client.PutObject(ctx, &s3.PutObjectInput{
+			Bucket: &a.bucket, Key: &a.key, Body: strings.NewReader("owner " + tok.String()), Metadata: map[string]string{engine.RecordKey: r.String()},
+		}); err != nil {
 			t.Fatal(err)
 		}
-	}
-	late := engine.Record{Issuer: last[1].Issuer(), Scope: auditScope, Number: last[1].Number(), Sequence: 1, WriteID: engine.WriteID{9}, State: engine.Live}
-	if _, err := client.PutObject(ctx, &s3.PutObjectInput{
-		Bucket: &a.bucket, Key: &a.key, Body: strings.NewReader("late"), Metadata: map[string]string{engine.RecordKey: late.String()},
-	}); err != nil {
-		t.Fatal(err)
 	}
 	for _, key := range []string{"data/big", "data/big", "left/behind"} {
 		if _, err := client.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: &a.bucket, Key: &key}); err != nil {
@@ -288,13 +284,14 @@ func TestAuditMinIO(t *testing.T) {
 			if r.exit != 1 || r.Outcome != "violations" || !r.Complete || !r.All || r.Objects != int64(n) || r.Versions != int64(n+2) || (r.Heads > 0) != heads {
 				t.Errorf("exit %d: %+v", r.exit, r.auditJSON)
 			}
-			want := map[audit.Kind]int64{audit.WentDown: 1}
+			want := map[audit.Kind]int64{audit.Unconverted: 1, audit.WentDown: 1} // the scope has only a counter
 			if heads {
 				want[audit.Upload] = 3
 			}
-			if fmt.Sprint(r.Findings) != fmt.Sprint(want) || r.findings[0].URL != "s3://"+a.bucket+"/"+a.key ||
-				r.findings[0].Token != tokens[len(tokens)-2].Number() || r.findings[0].Other.Token != tokens[len(tokens)-1].Number() {
-				t.Errorf("found %+v", r.findings)
+			regression := findingJSON{URL: "s3://" + a.bucket + "/" + a.key, Token: tokens[len(tokens)-2].Number()}
+			regression.Other.Token = tokens[len(tokens)-1].Number()
+			if fmt.Sprint(r.Findings) != fmt.Sprint(want) || !slices.Contains(r.findings, regression) {
+				t.Errorf("found %v: %+v", r.Findings, r.findings)
 			}
 			if heads && r.Aborted != 3 {
 				t.Errorf("%d uploads aborted", r.Aborted)

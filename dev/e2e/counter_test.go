@@ -43,23 +43,20 @@ func counterIn(ts *testscript.TestScript) func(ctx context.Context, scope, name,
 				return err
 			}
 			defer db.Close()
-			if name == "" {
+			switch name {
+			case "":
 				_, err = db.ExecContext(ctx, "DELETE FROM scopes WHERE scope = ?", scope)
-			} else {
+			case "number": // a counter whose issuer id has a mark stores the complement
+				_, err = db.ExecContext(ctx, "UPDATE scopes SET number = IIF(length(issuer) > 16, ~CAST(?1 AS INTEGER), ?1) WHERE scope = ?2", value, scope)
+			default:
 				_, err = db.ExecContext(ctx, "UPDATE scopes SET "+name+" = ? WHERE scope = ?", value, scope)
 			}
 			return err
 		}
 	}
-	at := func(url string) *servers.Server {
-		return &servers.Server{
-			URL: ts.Getenv(url), Region: ts.Getenv("AWS_REGION"),
-			AccessKey: ts.Getenv("AWS_ACCESS_KEY_ID"), SecretKey: ts.Getenv("AWS_SECRET_ACCESS_KEY"),
-		}
-	}
 	url := ts.Getenv("S3FENCE_ISSUER")
 	if bucket, prefix, err := parseURL(url); err == nil {
-		c := serverstest.S3Client(at("AWS_ENDPOINT_URL_S3"))
+		c := serverstest.S3Client(scriptServer(ts, "AWS_ENDPOINT_URL_S3"))
 		return func(ctx context.Context, scope, name, value string) error {
 			key := engine.ScopeKey(prefix, "counters", scope)
 			if name == "" {
@@ -90,7 +87,7 @@ func counterIn(ts *testscript.TestScript) func(ctx context.Context, scope, name,
 		}
 	}
 	table := strings.TrimPrefix(url, "dynamodb://")
-	c := serverstest.DynamoDBClient(at("AWS_ENDPOINT_URL_DYNAMODB"))
+	c := serverstest.DynamoDBClient(scriptServer(ts, "AWS_ENDPOINT_URL_DYNAMODB"))
 	return func(ctx context.Context, scope, name, value string) error {
 		key := map[string]types.AttributeValue{
 			"scope": &types.AttributeValueMemberS{Value: scope}, "item": &types.AttributeValueMemberS{Value: "counter"},
@@ -103,11 +100,28 @@ func counterIn(ts *testscript.TestScript) func(ctx context.Context, scope, name,
 		if name == "number" {
 			v = &types.AttributeValueMemberN{Value: value}
 		}
-		_, err := c.UpdateItem(ctx, &dynamodb.UpdateItemInput{
+		item, err := c.GetItem(ctx, &dynamodb.GetItemInput{TableName: &table, Key: key, ConsistentRead: aws.Bool(true)})
+		if err != nil {
+			return err
+		}
+		for _, kind := range []string{"exclusive_", "shared_"} { // a counter with a home has other names for its number and its issuer id
+			if item.Item[kind+name] != nil {
+				name = kind + name
+			}
+		}
+		_, err = c.UpdateItem(ctx, &dynamodb.UpdateItemInput{
 			TableName: &table, Key: key, UpdateExpression: aws.String("SET #n = :v"),
 			ConditionExpression:      aws.String("attribute_exists(#n)"),
 			ExpressionAttributeNames: map[string]string{"#n": name}, ExpressionAttributeValues: map[string]types.AttributeValue{":v": v},
 		})
 		return err
+	}
+}
+
+// scriptServer returns the server at the endpoint in this variable, with the script's keys.
+func scriptServer(ts *testscript.TestScript, variable string) *servers.Server {
+	return &servers.Server{
+		URL: ts.Getenv(variable), Region: ts.Getenv("AWS_REGION"),
+		AccessKey: ts.Getenv("AWS_ACCESS_KEY_ID"), SecretKey: ts.Getenv("AWS_SECRET_ACCESS_KEY"),
 	}
 }

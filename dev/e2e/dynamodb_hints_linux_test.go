@@ -217,7 +217,7 @@ func TestDynamoDBDenies(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	a, url := withReports(t)
-	a.run(t, 0, "", "init", "--issuer", "dynamodb://other", "--scope", "uploads")
+	a.run(t, 0, "", "init", "--issuer", "dynamodb://other", "--workers", "--scope", "uploads", a.url+"in/")
 	table := a.table(t, "s3fence")
 	onlyS3 := a.usualRole([]string{""})
 	for _, args := range append(writersOf(t, url),
@@ -437,29 +437,6 @@ func TestRunByNameGuardsTheJob(t *testing.T) {
 	}
 }
 
-func TestSharedScopeOffersAnExclusiveOne(t *testing.T) {
-	tier.Second(t)
-	t.Parallel()
-	a := aTableAccount(t)
-	a.run(t, 0, "", "init", "--scope", "uploads")
-	url := a.url + "old/"
-	if _, err := serverstest.S3Client(a.minio).PutObject(t.Context(), &s3.PutObjectInput{Bucket: &a.bucket, Key: new("old/k"), Body: strings.NewReader("x")}); err != nil {
-		t.Fatal(err)
-	}
-	a.run(t, 13, "can wait 7.5 minutes", upload("uploads", url+"k")...)
-	a.paste(t, "s3fence init --scope NAME --exclusive "+url)
-	a.inTable(t, url, "NAME")
-
-	// TestConversionHint in cmd/s3fence goes on after the first owner's wait.
-	again := upload("uploads", a.url+"in/k")
-	a.run(t, 0, "", again...)
-	a.run(t, 0, "", again...)
-	a.run(t, 15, "hint: to let the write wait", again...)
-	if said := a.paste(t, "s3fence init --yes --scope uploads --exclusive "+a.url+"in/ --root "+a.url); !strings.Contains(said, "scope uploads: converted") {
-		t.Error(said)
-	}
-}
-
 func TestURLInsideANamedScope(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -621,7 +598,8 @@ handler({"id": "1", "source": "s", "detail-type": "t", "time": "2030-01-01T00:00
 				return string(out), err
 			}
 			said, _ := invoke()
-			a.paste(t, submatch(t, `: (s3fence init .*)`, cmp.Or(hintLine.FindString(said), said))) // the error of a URL has its fix in the message
+			create := submatch(t, `: (s3fence init .*)`, cmp.Or(hintLine.FindString(said), said)) // the error of a URL has its fix in the message
+			a.paste(t, strings.Replace(create, "/PREFIX/", "/out/", 1))
 			if said, err := invoke(); err != nil {
 				t.Errorf("%v: %s", err, said)
 			}

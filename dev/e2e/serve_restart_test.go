@@ -27,7 +27,7 @@ type sidecar struct {
 func newSidecar(t *testing.T, env []string, args ...string) *sidecar {
 	t.Helper()
 	s := &sidecar{env: env, credentials: filepath.Join(t.TempDir(), "credentials")}
-	s.args = slices.Concat([]string{"--fence-max-age", "0", "--credentials-file", s.credentials}, args)
+	s.args = slices.Concat([]string{"--credentials-file", s.credentials}, args)
 	s.running, s.url = serving(t, s.env, s.args...)
 	return s
 }
@@ -110,18 +110,15 @@ func TestServeRestarts(t *testing.T) {
 			flags     []string
 			fencedOut int
 		}{"plain": {nil, 10}, "leased": {[]string{"--lease", "--ttl", "1h"}, 10}} {
-			s3fenceSays(t, env, "init", "--scope", scope)
-			args := append(tt.flags, "--accept-repeatable-etag", "--scope", scope, bucket) // the store is not proven
-			key := bucket + "/" + scope
+			s3fenceSays(t, env, "init", "--scope", scope, "--exclusive", bucket+"/"+scope+"/")
+			args := append(tt.flags, "--scope", scope)
+			key := bucket + "/" + scope + "/k"
 			old := newSidecar(t, env, args...)
 			old.does("", "put", key, "first")
 			second := begin(t, nil, env, append([]string{"serve", "--listen", "127.0.0.1:0"}, old.args...)...)
 			if second.end(17); !strings.Contains(second.logged(), "another serve of scope "+scope+" is using") {
 				t.Errorf("a second serve with the same file: %s", second.logged())
 			}
-			old.stop(syscall.SIGKILL, -1)
-			old.restart()
-			old.does("", "put", key, "after a crash")
 			old.stop(syscall.SIGTERM, 0)
 			old.restart()
 			old.does("after an exit\n", "put", key, "after an exit", "get", key)
@@ -153,21 +150,29 @@ func TestServeRestarts(t *testing.T) {
 			}
 			old.restart()
 			old.does("anew\n", "put", key, "anew", "get", key)
+
+			// The crash comes last, because a newer owner would have to wait for its permit to expire.
+			old.stop(syscall.SIGKILL, -1)
+			old.restart()
+			old.does("", "put", key, "after a crash")
 			old.stop(syscall.SIGTERM, 0)
+			if out := s3fenceSays(t, env, "stat", "--json", key); !strings.Contains(out, `"token":3,`) {
+				t.Errorf("%s: the restart after a crash took a token: %s", scope, out)
+			}
 		}
 	})
 }
 
-// An owner that took the lease has fenced out a serve, even if it has not claimed the scope.
+// An owner that took the lease has fenced out a serve.
 func TestServeRestartsAfterLease(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	env := embedded(t)
+	env := jobEnv(t)
 	s := newSidecar(t, env, "--scope", "s", "--lease", "s3://demo")
 	s.stop(syscall.SIGTERM, 0)
 	s3fenceSays(t, env, "run", "--guard-s3=false", "--scope", "s", "true")
 	s.restart()
-	s.refuses("taken over by", "put", "s3://demo/k", "late")
+	s.refuses("lease lost: a newer owner has claimed the scope with 2", "put", "s3://demo/k", "late")
 	s.stop(syscall.SIGTERM, 10)
 }
 
@@ -176,8 +181,8 @@ func TestServeRestartsAfterLease(t *testing.T) {
 func TestServeBinding(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	env := embedded(t)
-	s := newSidecar(t, env, "--scope", "s", "--also", "t=s3://demo/t/", "s3://demo")
+	env := jobEnv(t, "second")
+	s := newSidecar(t, env, "--scope", "s", "--also", "second=s3://second/t/", "s3://demo")
 	s.stop(syscall.SIGTERM, 0)
 	fails := func(env []string, code int, why string, args ...string) {
 		t.Helper()
@@ -187,38 +192,39 @@ func TestServeBinding(t *testing.T) {
 		}
 		hasHint(t, `to start over`, r.logged())
 	}
-	tok := s3fenceSays(t, env, "token", "issue", "--scope", "s")
-	fails(env, 2, "must not write with token 2", "--token", tok, "--sequence-file", s.credentials+".seq", "--credentials-file", s.credentials, "s3://demo")
-	fails(embedded(t), 2, "was not claimed with it", s.args...)
+	fails(jobEnv(t, "second"), 2, "was not claimed with it", s.args...)
 
-	s3fenceSays(t, env, "claim", "--scope", "t", "s3://demo")
+	s3fenceSays(t, env, "claim", "--scope", "second")
 	s.restart()
-	s.refuses("belongs to token 1 of scope t", "put", "s3://demo/t/k", "late")
+	s.refuses("belongs to token 1 of scope second", "put", "s3://second/t/k", "late")
 	s.stop(syscall.SIGTERM, 10)
 
 	if err := os.Remove(s.credentials); err != nil {
 		t.Fatal(err)
 	}
 	s.restart()
-	s.does("", "put", "s3://demo/t/k", "anew")
+	s.does("", "put", "s3://second/t/k", "anew")
 	s.stop(syscall.SIGTERM, 0)
 
+	tok := s3fenceSays(t, env, "token", "issue", "--scope", "s")
+	fails(env, 2, "must not write with token", "--token", tok, "--sequence-file", s.credentials+".seq", "--credentials-file", s.credentials, "s3://demo")
 	if err := os.Truncate(filepath.Join(s.credentials+".tokens", fmt.Sprintf("%.8x", sha256.Sum256([]byte("s")))), 9); err != nil {
 		t.Fatal(err)
 	}
 	fails(env, 1, "is damaged", s.args...)
 }
 
-// Owners meet in each bucket that they share, whatever their order and with or without --lease.
+// Owners of several buckets fence each other out, whatever their order and with or without --lease.
 func TestServeSeveralBuckets(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	for _, tt := range [][2]string{
-		{"--lease s3://one s3://two", "s3://two"},
+		{"s3://one s3://two", "s3://two"},
 		{"s3://one s3://two", "--lease s3://one s3://two"},
 		{"s3://two", "--lease s3://one s3://two"},
 	} {
 		env := append(embedded(t), "S3FENCE_SCOPE=s")
+		s3fenceSays(t, env, "init", "--exclusive", "s3://one/", "--exclusive", "s3://two/")
 		old := newSidecar(t, env, strings.Fields(tt[0])...)
 		newer := newSidecar(t, env, strings.Fields(tt[1])...)
 		old.refuses("PreconditionFailed", "put", "s3://two/k", "late")
@@ -234,7 +240,7 @@ func TestServeInsideRun(t *testing.T) {
 	t.Parallel()
 	for _, flags := range []string{"", "--scope s", "--scope s --lease"} {
 		args := fmt.Sprintf("run --scope s --root s3://demo -- s3fence serve --listen 127.0.0.1:0 --credentials-file %s %s s3://demo", filepath.Join(t.TempDir(), "keys"), flags)
-		r := begin(t, nil, embedded(t), strings.Fields(args)...)
+		r := begin(t, nil, jobEnv(t), strings.Fields(args)...)
 		if line := r.line("serving"); !strings.Contains(line, "with token 1 ") {
 			t.Errorf("%s: %s", flags, line)
 		}
@@ -248,12 +254,12 @@ func TestServeInsideRun(t *testing.T) {
 func TestServeReadBucket(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	env := embedded(t)
-	input := newSidecar(t, env, "--scope", "in", "s3://input")
+	env := jobEnv(t, "input", "output")
+	input := newSidecar(t, env, "--scope", "input", "s3://input")
 	input.does("", "put", "s3://input/k", "data")
-	input.refuses("--read-bucket", "get", "s3://output/k")
+	input.refuses("--read-bucket", "get", "s3://elsewhere/k")
 	input.stop(syscall.SIGTERM, 0)
-	s := newSidecar(t, env, "--scope", "s", "--read-bucket", "s3://input", "--read-bucket", "s3://output/", "s3://output")
+	s := newSidecar(t, env, "--scope", "output", "--read-bucket", "s3://input", "--read-bucket", "s3://output/", "s3://output")
 	s.does("data\nk 4\n", "get", "s3://input/k", "ls", "s3://input", "put", "s3://output/k", "result")
 	s.refuses("AccessDenied", "put", "s3://input/k", "x")
 	s.refuses("AccessDenied", "rm", "s3://input/k")

@@ -138,8 +138,10 @@ func TestGettingStarted(t *testing.T) {
 }
 
 const (
-	testingPage   = "docs/test-your-code.md"
-	workerSection = "Test a Python worker"
+	testingPage = "docs/test-your-code.md"
+	// namedConverter is a Go worker in a named scope.
+	namedConverter = "dev/e2e/testdata/lambda/converter/main.go"
+	workerSection  = "Test a Python worker"
 )
 
 // refusalsTest has a reader's own tests of the three refusals and of the converter, beside the test of the page.
@@ -155,6 +157,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/localstack/fencetest"
 	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/worker"
 )
@@ -163,15 +166,14 @@ func TestDuplicateEventWritesNothing(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	client, bucket, table := setUp(t)
-	_, _, err := table.CreateScope(ctx, "convert")
-	check(t, err)
+	fencetest.SharedScope(t, client, table, "convert", "s3://"+bucket+"/out/")
 	deliver := worker.New(s3store.New(client, bucket, nil).Guard(nil), table, "convert", nil).S3(handler(client))
 
 	var record events.S3EventRecord
 	record.S3.Bucket.Name = bucket
 	record.S3.Object = events.S3Object{Key: "in/a", URLDecodedKey: "in/a", Sequencer: "01"}
 	for _, input := range []string{"first", "second"} {
-		_, err = client.PutObject(ctx, &s3.PutObjectInput{Bucket: &bucket, Key: new("in/a"), Body: strings.NewReader(input)})
+		_, err := client.PutObject(ctx, &s3.PutObjectInput{Bucket: &bucket, Key: new("in/a"), Body: strings.NewReader(input)})
 		check(t, err)
 		check(t, deliver(ctx, events.S3Event{Records: []events.S3EventRecord{record}}))
 	}
@@ -190,8 +192,7 @@ func TestRefusals(t *testing.T) {
 			t.Parallel()
 			ctx := t.Context()
 			client, bucket, table := setUp(t)
-			_, _, err := table.CreateScope(ctx, "reports")
-			check(t, err)
+			fencetest.SharedScope(t, client, table, "reports", "s3://"+bucket+"/")
 			g := s3store.New(client, bucket, nil).Guard(nil)
 			older, err := g.Issue(ctx, table, "reports")
 			check(t, err)
@@ -222,7 +223,7 @@ func buildReadersTests(t *testing.T) string {
 		"go.mod": strings.Replace(readDocs(t, "go.mod"), module, "example.com/reader", 1) +
 			fmt.Sprintf("require %s v0.0.0\nreplace %[1]s => %q\n", module, repository),
 		"go.sum":           readDocs(t, "go.sum"),
-		"main.go":          blockOf(t, "dev/testdata/0.17.0/go.md", "The converter", "go"),
+		"main.go":          readDocs(t, namedConverter),
 		"main_test.go":     blockOf(t, testingPage, "Test Go code", "go"),
 		"refusals_test.go": refusalsTest,
 	} {
@@ -312,8 +313,8 @@ func TestLocalTesting(t *testing.T) {
 				t.Skip("left out: the page starts its own LocalStack; run ./test localstack without LOCALSTACK_ENDPOINT")
 			}
 			var start string
-			if section == miniStack { // with the installed version
-				start = strings.Replace(blockOf(t, earlierScripts, section, "sh"), "ministack==1.5.33", "ministack", 1)
+			if section == miniStack {
+				start = readDocs(t, "dev/e2e/testdata/recipes/ministack.sh")
 			} else {
 				start = blockOf(t, testingPage, section, "sh")
 			}
@@ -321,9 +322,16 @@ func TestLocalTesting(t *testing.T) {
 				fmt.Sprintf("'%s' -test.v -test.count=3 -test.parallel=8\n", goTests) +
 				`test "$(aws s3 ls)$(aws dynamodb list-tables --output text)" = ""` + "\n" +
 				blockOf(t, testingPage, prepare, "sh") + jobTests
-			follow(t, script+runExample, slices.Clone(env), jobsPrint, `table s3fence: created`, `newer token, number 2\nrefused: stale token 1 `,
+			prints := []string{
+				jobsPrint, `table s3fence: created`,
 				`(?s)(--- PASS: TestPausedOwnerCannotWrite.*){3}`, `(?s)(--- PASS: TestDuplicateEventWritesNothing.*){3}`,
-				`(?s)(--- PASS: TestRefusals/.*){9}`)
+				`(?s)(--- PASS: TestRefusals/.*){9}`,
+			}
+			if section == minio { // the example needs a store that passes the store test
+				script += "unset S3FENCE_NO_PROOF\n" + runExample
+				prints = append(prints, `written with token 2\nrefused: stale token 1 `)
+			}
+			follow(t, script, slices.Clone(env), prints...)
 		})
 	}
 }
@@ -337,21 +345,17 @@ func TestLocalWorkerTesting(t *testing.T) {
 		t.Fatal(err)
 	}
 	env := []string{"PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH=.:" + repository + "/python/src", "AWS_DEFAULT_REGION=us-east-1"}
-	const namedWorker = "dev/testdata/0.17.0/workers.md"
-	function := "cat >function.py <<'EOF'\n" + blockOf(t, namedWorker, "Write the function", "python") + "EOF\n"
+	function := "cat >function.py <<'EOF'\n" + readDocs(t, "dev/e2e/testdata/lambda/converter.py") + "EOF\n"
 	deliver := func(python, args string) string {
 		return fmt.Sprintf("'%s' '%s/dev/e2e/testdata/lambda/local_worker.py' %s\n", python, repository, args)
 	}
 	t.Run("MinIO", func(t *testing.T) {
 		t.Parallel()
-		const storeTest = "s3fence doctor --save s3://worker"
 		python := installed.Client(t, "pytest")
-		untested := "S3FENCE_NO_PROOF=1 " + deliver(python, "a first second")
 		script := withOwnServers(t, blockOf(t, testingPage, "MinIO with dynalite", "sh"), "minio") + function +
-			strings.Replace(blockOf(t, namedWorker, workerSection, "sh"), storeTest, untested+storeTest, 1) +
-			"S3FENCE_NO_PROOF=1 " + deliver(python, "b first second") + deliver(python, "b third") + deliver(python, "a third")
-		follow(t, script, slices.Clone(env), `output: FIRST\nerror: .*store test\nhint: .*s3fence doctor .*--save .*s3://worker.*\n\+`,
-			`(?s)output: SECOND.*output: THIRD.*hint: a retry will succeed`) // the output from before the test must wait once
+			"aws s3 mb s3://worker\ns3fence init --workers --no-proof --scope convert s3://worker/out/\n" +
+			deliver(python, "a first") + "s3fence doctor --save s3://worker\n" + deliver(python, "a first second")
+		follow(t, script, slices.Clone(env), `(?s)error: .*hint: .*s3fence (doctor|init) .*s3://worker.*output: FIRST.*output: SECOND`)
 	})
 	guides := "cat >function.py <<'EOF'\n" + blockOf(t, "docs/workers.md", "Write the function", "python") + "EOF\n"
 	t.Run("the guide's on MinIO", func(t *testing.T) {

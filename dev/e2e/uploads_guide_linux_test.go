@@ -10,9 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
@@ -35,10 +32,11 @@ func TestUploadsGuide(t *testing.T) {
 	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(readDocs(t, "docs/uploads.md", "docs/reference/uploads.md"), -1) {
 		blocks = append(blocks, m[1])
 	}
-	if len(blocks) != 6 {
+	if len(blocks) != 5 {
 		t.Fatalf("the pages have %d blocks of commands", len(blocks))
 	}
-	setUp, output, generated, finished, file, shared := blocks[0], blocks[1], blocks[2], blocks[3], blocks[4], blocks[5]
+	setUp, output, generated, finished, shared := blocks[0], blocks[1], blocks[2], blocks[3], blocks[4]
+	const file = "s3fence put --issuer dynamodb://s3fence --scope s3://bucket/up/a.csv a.csv s3://bucket/up/a.csv"
 	followAs(t, anUploader(t).asAdmin(), []string{
 		`mkdir out; printf '#!/bin/sh\necho $DAY\n' >export.sh; chmod +x export.sh`,
 		`printf '#!/bin/sh\necho $DAY >$1/built.csv\n' >build.sh; chmod +x build.sh`,
@@ -55,10 +53,10 @@ func TestUploadsGuide(t *testing.T) {
 		"s3fence rm --scope s3://bucket/up/b.csv s3://bucket/up/b.csv",
 		`test "$(aws s3 ls --recursive s3://bucket/.s3fence/ | grep -c /up/b.csv/)" = 3`,
 
-		// Equal bytes wait in the shared scope, and not in a file's.
-		"s3fence put --scope uploads a.csv s3://bucket/in/a.csv",
-		"s3fence put --no-wait --scope uploads a.csv s3://bucket/in/a.csv && exit 1 || test $? = 15",
-		"s3fence put --no-wait --adopt --scope uploads a.csv s3://bucket/in/old.csv && exit 1 || test $? = 15",
+		// Identical content waits in no scope.
+		"s3fence put --scope s3://bucket/in/ a.csv s3://bucket/in/a.csv",
+		"s3fence put --no-wait --scope s3://bucket/in/ a.csv s3://bucket/in/a.csv",
+		"s3fence put --no-wait --scope s3://bucket/in/ a.csv s3://bucket/in/old.csv",
 		"for n in 1 2 3; do s3fence put --no-wait --scope s3://bucket/up/a.csv a.csv s3://bucket/up/a.csv; done",
 
 		"s3fence init --scope s3://bucket/up/c.csv",
@@ -67,7 +65,7 @@ func TestUploadsGuide(t *testing.T) {
 		"s3fence leave --yes -r s3://bucket/up/",
 		"s3fence init --scope s3://bucket/up/",
 		"s3fence put --scope s3://bucket/up/ a.csv s3://bucket/up/a.csv",
-	}, `to let the write wait`)
+	}, `replaced \S+/in/old.csv`)
 }
 
 // Two scripts upload different files into one folder at the same time, from their first use on.
@@ -130,7 +128,7 @@ func TestUploadPrograms(t *testing.T) {
 		u = u.with(name, program)
 	}
 	followAs(t, u, []string{
-		submatch(t, "(?m)^(s3fence init --scope uploads .*)", readDocs(t, "docs/reference/uploads.md")),
+		"s3fence init --workers --scope uploads s3://bucket/in/",
 		`for program in "$SDK" "$MINIO" "$SDK" "$MINIO"; do n=$((n+1)); echo $n >f; "$program" f in/k; test "$(aws s3 cp s3://bucket/in/k -)" = $n; done`,
 		"echo command >f; s3fence put --scope uploads f s3://bucket/in/k",
 		`head -c 20000000 /dev/urandom >large; "$MINIO" large in/large; aws s3 cp s3://bucket/in/large - | cmp - large`,
@@ -158,42 +156,20 @@ func TestInitHintsForAnUpload(t *testing.T) {
 	followAs(t, anUploader(t), script, `scope with-table: created.*\nit is shared`, `scope many: created.*\nit is exclusive`)
 }
 
-// Writers go by the encryption that the bucket has now.
-func TestSharedScopeUnderKMS(t *testing.T) {
-	tier.Second(t)
-	t.Parallel()
-	m := serverstest.SharedMinIO(t)
-	u := user{minio: m, bucket: serverstest.Name(t), env: serverEnv(m, serverstest.SharedDynalite(t))}
-	makeBuckets(t, m, u.bucket)
-	args := []string{"init", "--quick", "--issuer", "dynamodb://" + u.bucket, "--scope", "uploads", "s3://" + u.bucket}
-	lacks(t, u.run(t, 0, ": pass", args...), "KMS")
-	kms := &types.ServerSideEncryptionByDefault{SSEAlgorithm: types.ServerSideEncryptionAwsKms, KMSMasterKeyID: new("s3fence-key")}
-	_, err := serverstest.S3Client(m).PutBucketEncryption(t.Context(), &s3.PutBucketEncryptionInput{
-		Bucket:                            &u.bucket,
-		ServerSideEncryptionConfiguration: &types.ServerSideEncryptionConfiguration{Rules: []types.ServerSideEncryptionRule{{ApplyServerSideEncryptionByDefault: kms}}},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for range 4 {
-		u.run(t, 0, "token", "put", "--no-wait", "--issuer", "dynamodb://"+u.bucket, "--scope", "uploads", "main_test.go", "s3://"+u.bucket+"/k")
-	}
-}
-
-// init gets past one 500. If they don't end, it says that the scope was made all the same.
+// init gets past one 500. If they don't end, it fails.
 func TestInitWith500s(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	u := aNewUser(t).asAdmin()
 	proxy := faulty.Proxy(t, u.minio.URL)
 	u = u.with("AWS_ENDPOINT_URL", proxy.URL(), "AWS_ENDPOINT_URL_DYNAMODB", serverstest.SharedDynalite(t).URL)
-	args := []string{"init", "--quick", "--issuer", "dynamodb://" + u.bucket, "--scope", "uploads", u.url}
+	args := []string{"init", "--quick", "--issuer", "dynamodb://" + u.bucket, u.url}
 	rule := faultproxy.Rule{
 		Method: http.MethodPut, Prefix: ".s3fence/probe-", Times: faultproxy.Forever,
 		Fault: faultproxy.Fault{Kind: faultproxy.Status, Status: http.StatusInternalServerError},
 	}
 	lasting := proxy.Add(rule)
-	u.run(t, 1, "scope uploads was created before the store test", args...)
+	u.run(t, 1, "status 500", args...)
 	lasting.Remove()
 	rule.Times = 1
 	once := proxy.Add(rule)

@@ -12,7 +12,6 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 )
 
 // oddKeys are keys that a store, an SDK or a proxy might mistake for others.
@@ -40,18 +39,19 @@ func TestKeys(t *testing.T) {
 	for sdk, open := range sdks {
 		stores[sdk] = func(t *testing.T) engine.Store { return open(t, m, newBucket(t, m)) }
 	}
-	// MinIO stores keys as file names.
+	// MinIO stores keys as file names. It also drops a leading slash, which would give one object two key items.
 	everywhere, onMinIO := []string{"embedded", "aws", "minio-go"}, []string{"aws", "minio-go"}
 	refused := map[string][]string{
-		"too long": everywhere, "not UTF-8": everywhere, "double": onMinIO, "dot dot": onMinIO, "long name": onMinIO,
+		"too long": everywhere, "not UTF-8": everywhere, "lead": everywhere, "lead two": everywhere,
+		"double": onMinIO, "dot dot": onMinIO, "long name": onMinIO,
 	}
 	for name, open := range stores {
 		for what, key := range oddKeys {
 			for form, size := range map[string]int{"one part": 5, "parts": 6<<20 + 5} {
 				t.Run(name+"/"+what+"/"+form, func(t *testing.T) {
 					t.Parallel()
-					g := vouched.Guard(open(t), nil)
-					toks := take(t, local(t), "keys", 2)
+					g := guardOn(open(t), nil)
+					toks := share(t, g.Store()).take(t, 2)
 					var want bytes.Buffer
 					if _, err := want.ReadFrom(newPattern(24).body(int64(size)).Reader()); err != nil {
 						t.Fatal(err)
@@ -67,11 +67,7 @@ func TestKeys(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					as := key
-					if name != "embedded" {
-						as = strings.TrimLeft(key, "/") // MinIO treats /lead as lead
-					}
-					if !slices.Equal(listed, []string{as}) {
+					if !slices.Equal(listed, []string{key}) {
 						t.Errorf("listed %q", listed)
 					}
 					if info, err := g.Stat(t.Context(), key); err != nil || info.Record == nil || info.Size != int64(size) {

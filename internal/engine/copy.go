@@ -99,9 +99,7 @@ func (g *Guard) copyFrom(ctx context.Context, tok Token, key string, src copyOri
 		}
 	}
 	if o.KnownMD5 == "" && src.object.Size >= rules.MinRandomPartsSize && !staged {
-		if err := src.guard(g).CarryMD5(ctx, src.object, &o.PutOptions); err != nil {
-			return fail(err)
-		}
+		src.guard(g).CarryMD5(src.object, &o.PutOptions)
 		// Only the destination's profile is available, but the source is usually on the same store.
 		if o.KnownMD5 != "" && o.KnownMD5 != src.object.Metadata[MD5Key] && rules.LooksRandom(src.object.ETag) {
 			_ = g.CheckStore(ctx, false) // reads the profile; the write reports one that is unusable
@@ -126,7 +124,7 @@ func (g *Guard) copyFrom(ctx context.Context, tok Token, key string, src copyOri
 	}
 	defer r.Close()
 	if src.object.Size >= rules.MinRandomPartsSize {
-		body := sized{Reader: &exactReader{r: r, size: src.object.Size}, size: src.object.Size}
+		body := ownStream{Reader: &exactReader{r: r, size: src.object.Size}}
 		return g.putStream(ctx, tok, key, k, body, o.PutOptions)
 	}
 	b, err := io.ReadAll(io.LimitReader(r, rules.MinRandomPartsSize))

@@ -24,8 +24,8 @@ func TestMetadataNamesThatHTTPAllows(t *testing.T) {
 			}
 		}
 		// The gateway still finds tombstones, although MinIO's listing with metadata is now malformed XML.
-		must(t, o.writes("gone", "-gone"))
-		if status, body := o.ask(t, http.MethodGet, "?list-type=2", ""); status != http.StatusOK || strings.Count(body, "<Key>") != 3 {
+		w.bury(t, "gone")
+		if status, body := w.reader(t).ask(t, http.MethodGet, "?list-type=2", ""); status != http.StatusOK || strings.Count(body, "<Key>") != 3 {
 			t.Errorf("the listing: %d %s", status, body)
 		}
 		// Only a query can carry a name that no header can.

@@ -7,14 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// unrelated reports whether a prefix was selected, and st is a shared or a foreign scope that has no object in the sample of
-// that prefix. A shared scope may write anywhere, so one that is known to be broken is never unrelated.
+// unrelated reports whether a prefix was selected, and st is an unconverted or a foreign scope that has no object in the sample of
+// that prefix. An unconverted scope may have written anywhere, so one that is known to be broken is never unrelated.
 func (in *inspection) unrelated(st ScopeStatus) bool {
 	if _, ofURL := scopename.Bucket(st.Scope); ofURL || st.Fence.Exclusive != nil || !in.sampled {
 		return false
@@ -22,7 +21,7 @@ func (in *inspection) unrelated(st ScopeStatus) bool {
 	if in.selectsAll() || in.traces[st.Scope].highest != nil {
 		return false
 	}
-	return len(st.Problems) == 0 || (st.Fence.Issuer != engine.IssuerID{} && onlyDenials(st.Problems))
+	return len(st.Problems) == 0 || st.onlyUnconverted() || (st.Fence.Issuer != engine.IssuerID{} && onlyDenials(st.Problems))
 }
 
 // inspectItem reads a URL scope that has an item in the table. The status is zero if this store has no such scope. The
@@ -41,6 +40,32 @@ func (in *inspection) inspectItem(ctx context.Context, scope string) ScopeStatus
 	return st
 }
 
+// checkStore returns the refusal of the selected bucket, unless the bucket has passed the store test. The writers of a
+// scope under another root read the profile there, so such a scope needs no profile under the selected root.
+func (in *inspection) checkStore(ctx context.Context) error {
+	own := in.root.CheckStore(ctx, false)
+	if !errors.Is(own, engine.ErrStoreUnsafe) {
+		return own
+	}
+	verdict := own
+	for f, err := range in.root.OverlappingElsewhere(ctx, in.folder) {
+		if err != nil {
+			return own
+		}
+		if engine.IsLeft(f.Claim()) {
+			continue
+		}
+		g, _, err := in.open(ctx, in.URL, f.Home())
+		if err != nil {
+			return own
+		}
+		if verdict = g.CheckStore(ctx, false); verdict != nil {
+			break
+		}
+	}
+	return verdict
+}
+
 // underOtherRoots yields the scopes that own a part of the selected URL but have their fence under another root, except
 // those whose fences are in shown. It does not read their counters.
 func (in *inspection) underOtherRoots(ctx context.Context, shown map[string]bool, yield func(ScopeStatus, error) bool) {
@@ -54,8 +79,7 @@ func (in *inspection) underOtherRoots(ctx context.Context, shown map[string]bool
 		}
 		shown[f.URL] = true
 		st := ScopeStatus{Scope: f.Scope}
-		home := strings.TrimSuffix(f.URL, engine.ScopeFenceKey("", f.Scope))
-		in.readFence(ctx, &st, home, home)
+		in.readFence(ctx, &st, f.Home(), f.Home())
 		if !yield(st, nil) {
 			return
 		}

@@ -100,3 +100,13 @@ func (s Site) ProvenIssuer(ctx context.Context) (issuer.ExclusiveIssuer, error) 
 	}
 	return iss, nil
 }
+
+// issuerOf returns [engine.Options.Issuer] for a Guard whose root is home.
+func (s Site) issuerOf(home string) func(context.Context, string) (engine.Issuer, error) {
+	if s.configured != nil {
+		s = *s.configured
+	}
+	return func(ctx context.Context, scope string) (engine.Issuer, error) {
+		return s.For(scope).WithCounterAtHome(ctx, home, scope, engine.IssuerID{}).ProvenIssuer(ctx)
+	}
+}

@@ -81,9 +81,14 @@ def test_threads_write_one_key(url_worker):
     assert read("out/set") == str(list(range(8)))
 
 
-def test_mistakes(worker, url_worker):
-    with pytest.raises(s3fence.Error, match="URL of its outputs"), worker.job():
-        pass
+def test_named_worker(worker):
+    with worker.job() as older:
+        with worker.job() as newer:
+            assert newer.delete("k") == "deleted"
+        assert older.put("k", b"older") == "superseded"
+
+
+def test_mistakes(url_worker):
     for timeout in (0, -1, float("nan")):
         with pytest.raises(ValueError, match="positive"), url_worker.job(timeout=timeout):
             pass

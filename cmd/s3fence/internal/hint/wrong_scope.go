@@ -16,7 +16,7 @@ import (
 type mistake struct {
 	fact string
 	fix  engine.Cure
-	// workers is the other scope, if that is for workers. A put or a delete then has a better fix.
+	// workers is the other scope, if that is shared. A command that can write there then has a better fix.
 	workers *engine.ExclusiveScope
 }
 
@@ -32,7 +32,7 @@ func writerIn(s *owner.Scope) refusedWriter {
 	return refusedWriter{scope: s.Name, byURL: s.URL != "", numbered: s.Numbered(), site: s.Site}
 }
 
-// compare compares the writer's scope with the exclusive scope that owns the object or the whole prefix at url.
+// compare compares the writer's scope with the scope that owns the object or the whole prefix at url.
 // It returns nil if it finds no such scope, or no difference.
 func (w refusedWriter) compare(ctx context.Context, configured site.Site, url string) *mistake {
 	bucket, _, _ := s3text.ParseURL(url)
@@ -56,24 +56,27 @@ func (w refusedWriter) compare(ctx context.Context, configured site.Site, url st
 	case f.Issuer.Numbered() && !w.numbered && w.site.Home == "":
 		return &mistake{
 			fact: "scope " + f.Scope + " is numbered, and needs no counter",
-			fix:  engine.Cure{Kind: scope.CureAsPipeline, Scope: f.Scope, Root: scope.HomeOf(f)},
+			fix:  engine.Cure{Kind: scope.CureAsPipeline, Scope: f.Scope, Root: f.Home()},
 		}
-	case w.site.Home == "" || w.site.Home == scope.HomeOf(f):
+	case w.site.Home == "" || w.site.Home == f.Home():
 		return nil
 	}
 	fact := url + " belongs to another scope that is also named " + f.Scope
 	if f.Issuer.Numbered() {
-		return &mistake{fact: fact, fix: engine.Cure{Kind: scope.CureAsPipeline, Scope: scope.Touching(f, folder), Root: scope.HomeOf(f)}}
+		return &mistake{fact: fact, fix: engine.Cure{Kind: scope.CureAsPipeline, Scope: scope.Touching(f, folder), Root: f.Home()}}
 	}
 	if table := w.site.OpenedTable().String(); table != "" {
 		fact += ", and not to the one in " + table
+	}
+	if f.Workers {
+		return &mistake{fact: fact, fix: engine.Fix("check the URL; if you meant that scope, use its issuer and its root")}
 	}
 	return &mistake{fact: fact, fix: engine.Fix("check the URL; if you meant that scope (this fences out its current owner), use its issuer and its root")}
 }
 
 // otherRoot returns the root of the scope f, or "" if that is g's.
 func otherRoot(g *engine.Guard, f *engine.ExclusiveScope) string {
-	if home := scope.HomeOf(f); home != g.Home() {
+	if home := f.Home(); home != g.Home() {
 		return home
 	}
 	return ""
@@ -120,7 +123,7 @@ const maxHintDepth = 16
 // is empty, or begins a sentence.
 func (l *Lookups) outside(s *owner.Scope, owns []string, url string) (c engine.Cure, fact string) {
 	c = s.CureOutside(owns, url)
-	parent := url[:strings.LastIndex(url, "/")+1]
+	parent := parentOf(url)
 	if s == nil || c.Kind != engine.CureCorrectKey || strings.Count(parent, "/") > maxHintDepth {
 		return c, ""
 	}
