@@ -28,6 +28,7 @@ import (
 	miniocreds "github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -451,7 +452,7 @@ type recorder struct {
 func serve(t *testing.T, answer http.HandlerFunc) *recorder {
 	t.Helper()
 	r := &recorder{}
-	r.Server = httptest.NewServer(r.record(answer))
+	r.Server = loopback.NewServer(r.record(answer))
 	t.Cleanup(r.Close)
 	return r
 }

@@ -4,13 +4,13 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	_ "github.com/s3fence/s3fence/internal/testhelp/keepalive"
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 )
 
 func TestPrintable(t *testing.T) {
@@ -39,7 +39,7 @@ func TestRequestPayer(t *testing.T) {
 	ctx, enough := context.WithCancel(t.Context())
 	atMost := -1 // the number of requests, unless negative
 	store := new(memoryS3).clone()
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := loopback.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
 		if strings.HasPrefix(r.URL.Path, "/minio/") { // a health check is no request to S3

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"os"
@@ -31,6 +30,7 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -137,7 +137,7 @@ func putRoundTrips(t *testing.T, checked bool) {
 			p.want[0] = append(p.want[0], "HEAD staging")
 			p.want = slices.Insert(p.want, 1, slices.Repeat([]string{"PUT staging"}, 9))
 		}
-		proxy := httptest.NewServer(p)
+		proxy := loopback.NewServer(p)
 		t.Cleanup(proxy.Close)
 		endpoint(proxy.URL)
 		// A put reads again what has become too old. A bubble's clock stands still while a socket is

@@ -9,7 +9,6 @@ import (
 	"io"
 	"iter"
 	"net/http"
-	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"os"
@@ -30,6 +29,7 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/issuer"
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
@@ -129,7 +129,7 @@ func withoutMetadata(t *testing.T, m *servers.Server) *servers.Server {
 		t.Fatal(err)
 	}
 	extension := regexp.MustCompile(`(?s)<UserMetadata>.*?</UserMetadata>|<UserMetadata/>|<Internal>.*?</Internal>`)
-	s := httptest.NewServer(&httputil.ReverseProxy{
+	s := loopback.NewServer(&httputil.ReverseProxy{
 		Transport: &http.Transport{MaxIdleConnsPerHost: 64},
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(to)

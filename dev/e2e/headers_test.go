@@ -3,12 +3,12 @@ package e2e
 import (
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
@@ -32,7 +32,7 @@ func TestDemandedHeaders(t *testing.T) {
 		t.Fatal(err)
 	}
 	through := httputil.NewSingleHostReverseProxy(to)
-	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	front := loopback.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		q, header := r.URL.Query(), demands[strings.Split(r.URL.Path, "/")[1]]
 		if (r.Method == http.MethodPut && !q.Has("uploadId") || r.Method == http.MethodPost && q.Has("uploads")) && r.Header.Get(header[0]) != header[1] {
 			_, _ = io.Copy(io.Discard, r.Body)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"path/filepath"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -110,7 +110,7 @@ func proxyTo(t *testing.T, server string) *httputil.ReverseProxy {
 }
 
 func listenWith(t *testing.T, h http.Handler) string {
-	s := httptest.NewServer(h)
+	s := loopback.NewServer(h)
 	t.Cleanup(s.Close)
 	return s.URL
 }

@@ -3,7 +3,6 @@ package e2e
 import (
 	"maps"
 	"net/http"
-	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"os"
@@ -18,6 +17,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 	"github.com/s3fence/s3fence/internal/testhelp/policytest"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
@@ -159,7 +159,7 @@ func watchDenials(t *testing.T, m *servers.Server, policies map[string]*policyte
 		return nil
 	}
 	user := regexp.MustCompile(`roles-\w+-\w+`)
-	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	front := loopback.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		q := r.URL.Query()
 		who := user.FindString(r.Header.Get("Authorization") + q.Get("X-Amz-Credential"))
 		for _, asked := range policytest.Requests(r) {

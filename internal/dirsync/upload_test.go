@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -30,6 +29,7 @@ import (
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 	"github.com/s3fence/s3fence/internal/testhelp/sharedscope"
 	"github.com/s3fence/s3fence/internal/testhelp/unconverted"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
@@ -322,7 +322,7 @@ func TestEntriesSorted(t *testing.T) {
 func burstServer(t *testing.T) (url string, connections *atomic.Int64) {
 	var mu sync.Mutex
 	var burst chan struct{}
-	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := loopback.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		switch {
 		case r.URL.Query().Has("versioning"):

@@ -34,6 +34,7 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/unconverted"
@@ -776,7 +777,7 @@ func readsAllOf(store *s3.Client) func(*gateway.Options) {
 
 // answering returns a gateway's option that forwards the requests for the bucket "bucket" to h.
 func answering(t *testing.T, h http.HandlerFunc) func(*gateway.Options) {
-	server := httptest.NewServer(h)
+	server := loopback.NewServer(h)
 	t.Cleanup(server.Close)
 	store := s3.New(s3.Options{
 		Region: "us-east-1", BaseEndpoint: &server.URL, UsePathStyle: true, Credentials: credentials.NewStaticCredentialsProvider("a", "b", ""),

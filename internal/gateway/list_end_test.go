@@ -3,7 +3,6 @@ package gateway_test
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"slices"
@@ -19,6 +18,7 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/store/miniolist"
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -30,7 +30,7 @@ func withoutScans(t *testing.T, m *servers.Server) *servers.Server {
 	target, err := url.Parse(m.URL)
 	must(t, err)
 	proxy := httputil.NewSingleHostReverseProxy(target)
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	srv := loopback.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if query := r.URL.Query(); query.Has("prefix") {
 			for _, name := range []string{"start-after", "key-marker"} {
 				if query.Has(name) {
@@ -122,7 +122,7 @@ func TestVersionsWhileTheJobWrites(t *testing.T) {
 	must(t, err)
 	proxy := httputil.NewSingleHostReverseProxy(target)
 	var added atomic.Int64
-	srv := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+	srv := loopback.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Has("versions") {
 			key := fmt.Sprintf("in/day/new-%03d", added.Add(1))
 			if _, err := serverstest.S3Client(m).PutObject(r.Context(), &s3.PutObjectInput{Bucket: &w.bucket, Key: &key}); err != nil {

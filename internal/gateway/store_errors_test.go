@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"strings"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -46,7 +46,7 @@ func rejectingFixture(t *testing.T, reject func(*http.Request) *storeError) *gat
 	target, err := url.Parse(m.URL)
 	must(t, err)
 	store := httputil.NewSingleHostReverseProxy(target)
-	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	proxy := loopback.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		e := reject(r)
 		if e == nil {
 			store.ServeHTTP(w, r)

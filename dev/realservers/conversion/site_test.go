@@ -11,7 +11,6 @@ import (
 	"hash/crc32"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"os"
@@ -28,6 +27,7 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/issuer"
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/storeclock"
@@ -113,7 +113,7 @@ func (s *site) startServers() {
 		}
 		return nil
 	}
-	tables := httptest.NewServer(toTable)
+	tables := loopback.NewServer(toTable)
 	s.Cleanup(tables.Close)
 
 	counters := "s3://" + s.buckets[0]

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"strings"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -61,7 +61,7 @@ func Run(t *testing.T, server *servers.Server, bucket string, form Form) {
 	target, err := url.Parse(server.URL)
 	check(t, err)
 	l := &link{store: httputil.NewSingleHostReverseProxy(target), rejectsHashes: form == Unsigned}
-	proxy := httptest.NewServer(l)
+	proxy := loopback.NewServer(l)
 	t.Cleanup(proxy.Close)
 	through := serverstest.At(server, proxy.URL)
 	withoutCRC := serverstest.S3Client(through).Options()

@@ -31,6 +31,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 )
 
 // A Proxy is a proxy to one server. It is safe for concurrent use.
@@ -85,7 +87,7 @@ func New(target string) (*Proxy, error) {
 	if u.Scheme != "http" || u.Host == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil {
 		return nil, fmt.Errorf("faultproxy: target %s: it must be http://HOST:PORT", u.Redacted())
 	}
-	listener, err := net.Listen("tcp4", "127.0.0.1:0")
+	listener, err := loopback.Listen()
 	if err != nil {
 		return nil, fmt.Errorf("faultproxy: %w", err)
 	}

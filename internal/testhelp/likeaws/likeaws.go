@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 )
 
 // Proxy returns the URL of a proxy for the server at target. A repeated completion gets the first
@@ -29,7 +31,7 @@ func Proxy(t *testing.T, target string) string {
 	p.store.Transport = transport
 	p.store.ModifyResponse = BackdateError
 	p.store.ErrorHandler = func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }
-	server := httptest.NewUnstartedServer(http.HandlerFunc(p.serve))
+	server := loopback.NewUnstartedServer(http.HandlerFunc(p.serve))
 	server.Config.ReadTimeout = time.Minute // the store test requires that a stalled body is dropped
 	server.Config.IdleTimeout = time.Hour
 	server.Start()

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"slices"
@@ -15,6 +14,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 )
 
 // A Proxy is an S3 endpoint that enforces bucket policies in front of a server that does
@@ -63,7 +64,7 @@ func NewProxy(t testing.TB, target string, principals map[string]string, policie
 		Transport:     &http.Transport{DisableCompression: true},
 		FlushInterval: -1,
 	}
-	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := loopback.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if action, sid := p.denies(r); sid != "" {
 			refuse(w, r, action, sid)
 			return

@@ -15,7 +15,6 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"sync"
 	"testing"
@@ -24,6 +23,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 )
 
@@ -52,7 +52,7 @@ type Clock struct {
 // Start starts a relay, which ends with the test.
 func Start(t testing.TB, minio *servers.Server, hooks Hooks) *Clock {
 	c := &Clock{hooks: hooks, minio: minio, transport: &http.Transport{DisableCompression: true}}
-	server := httptest.NewServer(http.HandlerFunc(c.serve))
+	server := loopback.NewServer(http.HandlerFunc(c.serve))
 	t.Cleanup(c.transport.CloseIdleConnections)
 	t.Cleanup(server.Close)
 	c.URL = server.URL

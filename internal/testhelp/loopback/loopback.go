@@ -1,0 +1,66 @@
+// Package loopback starts servers whose ports are not reused while the test program runs. Use it for a server that stands
+// in for a store.
+//
+// A Guard keeps trying to release its permit for minutes after its test has ended. If the system gave the closed
+// server's port to another test, even one in another process, that test would receive those requests.
+package loopback
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+)
+
+// held has one accepted connection of each listener. The system chooses no port that such a connection occupies.
+var held struct {
+	sync.Mutex
+	conns []net.Conn
+}
+
+// Listen listens on a free port of 127.0.0.1. Once the listener is closed, connections to that port are refused.
+func Listen() (net.Listener, error) {
+	config := net.ListenConfig{KeepAlive: -1} // a probe would find the peer gone, and free the port
+	l, err := config.Listen(context.Background(), "tcp4", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	if err := holdPort(l); err != nil {
+		return nil, errors.Join(err, l.Close())
+	}
+	return l, nil
+}
+
+func holdPort(l net.Listener) error {
+	client, err := net.Dial("tcp4", l.Addr().String())
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	accepted, err := l.Accept()
+	if err != nil {
+		return err
+	}
+	held.Lock()
+	defer held.Unlock()
+	held.conns = append(held.conns, accepted)
+	return nil
+}
+
+// NewUnstartedServer is [httptest.NewUnstartedServer] on a listener of [Listen].
+func NewUnstartedServer(h http.Handler) *httptest.Server {
+	l, err := Listen()
+	if err != nil {
+		panic(err) // as httptest does
+	}
+	return &httptest.Server{Listener: l, Config: &http.Server{Handler: h}}
+}
+
+// NewServer is [httptest.NewServer] on a listener of [Listen].
+func NewServer(h http.Handler) *httptest.Server {
+	s := NewUnstartedServer(h)
+	s.Start()
+	return s
+}
