@@ -168,7 +168,8 @@ func (a *auditor) stray(ctx context.Context, f *fenced) (reported bool, err erro
 			"it is from before scope %s was converted, and other readers see it as data; repeat the conversion to remove it", r.Scope)
 	case f.inherited && r.State == guard.Deleted:
 		t = a.about(f.version, Tombstone, Warning,
-			"it is from scope %s, and other readers see it as data; to remove it, repeat init for the shared scope that owns the key", r.Scope)
+			"it is from scope %s, and other readers see it as data; to remove it, repeat init for the named scope that owns the key, "+
+				"or in a URL scope stop the writers and delete the key as an absent one", r.Scope)
 	case f.exclusive || f.inherited:
 		return false, nil
 	default:

@@ -90,10 +90,11 @@ func (s *sharedInit) restoreCounter(ctx context.Context, before Counter, cause e
 	return cause
 }
 
-// mayHaveTombstones reports whether the prefixes are searched for tombstones. No other scope takes over from an unconverted one.
+// mayHaveTombstones reports whether the prefixes are listed in search of tombstones. A URL scope has none of its own, so it is
+// spared the listing unless its sample shows an unconverted scope's objects.
 func (s *sharedInit) mayHaveTombstones() bool {
 	_, ofURL := scopename.Bucket(s.scope)
-	return !ofURL && !s.FirstUse
+	return !s.FirstUse && (!ofURL || len(s.result.Others) > 0)
 }
 
 func anyRecord(guard.Record) bool { return true }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/issuer"
 )
@@ -253,6 +254,24 @@ func TestInitSharedAsksAboutOtherScopes(t *testing.T) {
 		}
 		w.has("out/live")
 		w.puts(w.issue("uploads"), one, "out/live", nil)
+	})
+}
+
+func TestURLScopeRemovesAnotherScopesTombstones(t *testing.T) {
+	withEachIssuer(t, func(w *world) {
+		other := oldTokens(w.T, w.open(), "other", 3)
+		putOldObject(w.T, w.store(one), "out/live", other[1])
+		putTombstone(w.T, w.store(one), "out/gone", other[2])
+		if made := w.mustInit(scopename.Of(out), out); made.Tombstones != 1 {
+			w.Errorf("%+v", made)
+		}
+		w.has("out/live")
+
+		// This is what the audit advises for a tombstone that is left.
+		putTombstone(w.T, w.store(one), "out/missed", other[3])
+		_, err := w.guard(one).Delete(w.Context(), w.issue(out), "out/missed", &engine.DeleteOptions{Absent: true})
+		w.must(err)
+		w.has("out/live")
 	})
 }
 
