@@ -36,7 +36,8 @@ func (s *S3) IssueAfter(ctx context.Context, claim guard.Record) (guard.Token, e
 }
 
 // CreateScope creates the scope's counter with a new issuer id. An existing counter is never reset: its id is
-// returned, and created is false.
+// returned, and created is false. A counter alone allows no write: see [InitExclusive], or create a shared scope with the
+// command s3fence init --workers.
 func (s *S3) CreateScope(ctx context.Context, scope string) (id guard.IssuerID, created bool, err error) {
 	return s.inner().CreateScope(ctx, scope)
 }
