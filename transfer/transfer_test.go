@@ -20,6 +20,8 @@ import (
 func TestOptions(t *testing.T) {
 	notC, err := transfer.Exclude("/c")
 	check(err)
+	butC, err := transfer.Include("c")
+	check(err)
 	for name, c := range map[string]struct {
 		sync    transfer.SyncOptions
 		rules   transfer.Rules
@@ -32,6 +34,7 @@ func TestOptions(t *testing.T) {
 		"SizeOnly":         {sync: transfer.SyncOptions{SizeOnly: true}, want: "a=new b=old c=old d=old"},
 		"Delete":           {sync: transfer.SyncOptions{Delete: true}, want: "a=new b=new"},
 		"Rules":            {sync: transfer.SyncOptions{Delete: true}, rules: transfer.Rules{notC}, want: "a=new b=new c=old"},
+		"Include":          {sync: transfer.SyncOptions{Delete: true}, rules: transfer.Rules{notC, butC}, want: "a=new b=new"},
 		"DryRun":           {sync: transfer.SyncOptions{Delete: true}, dryRun: true, want: "b=old c=old d=old"},
 		"MaxDelete":        {sync: transfer.SyncOptions{Delete: true, MaxDelete: 1}, want: "a=new b=new c=old d=old", wantErr: transfer.ErrTooManyDeletions},
 		"AllowEmptySource": {sync: transfer.SyncOptions{Delete: true, AllowEmptySource: true}, empty: true},

@@ -43,6 +43,9 @@ type Managed struct{}
 
 func (Managed) managed() {}
 
+// A managedReader embeds [Managed].
+type managedReader interface{ managed() }
+
 // A Reader is a caller's stream for the duration of one call. Its Reads run one at a time, and repeat the
 // stream's first error. It can be passed to an inner call, which then leaves the wait to the outer one.
 type Reader struct {
@@ -95,7 +98,7 @@ func (r *Reader) Return(ctx context.Context, err error) error {
 	r.reads.close()
 	r.callbacks.close()
 	r.callbacks.await(until)
-	if _, managed := r.r.(interface{ managed() }); managed {
+	if _, managed := r.r.(managedReader); managed {
 		return err
 	}
 	if r.pipe {

@@ -144,15 +144,6 @@ func Require(t testing.TB, names ...string) {
 	}
 }
 
-// LeaveOut skips the test because a program is missing. [Main] reports the program's name.
-func LeaveOut(t testing.TB, name string) {
-	t.Helper()
-	mu.Lock()
-	leftOut[name] = true
-	mu.Unlock()
-	t.Skipf("left out: needs %s", name)
-}
-
 // onlyByName reports whether "all" leaves a server out.
 func onlyByName(name string) bool { return name == "localstack" || name == "ministack" }
 
