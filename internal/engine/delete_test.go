@@ -33,6 +33,22 @@ func TestDeleteLeavesOnlyItsToken(t *testing.T) {
 	}
 }
 
+// A delete marker changes nothing: the key's item has the token of the delete.
+func TestSharedDeleteInAVersionedBucket(t *testing.T) {
+	m := mems3.New()
+	m.Bucket.Versioning = engine.VersioningOn
+	mustPut(t, newGuard(m), 5, "k", "five", nil)
+	mustDelete(t, newGuard(m), 7, "k", nil)
+	for _, o := range []*engine.PutOptions{nil, {ExpectAbsent: true}} {
+		if r := wantRefusal(t, tryPut(t, newGuard(m), 6, "k", "six", o), engine.ErrStale); r.Held.Number != 7 {
+			t.Errorf("%+v", r)
+		}
+	}
+	if res := mustPut(t, newGuard(m), 8, "k", "eight", nil); res.Outcome != engine.Created {
+		t.Errorf("%+v", res)
+	}
+}
+
 func TestDeleteOfNothing(t *testing.T) {
 	m := mems3.New()
 	if _, err := newGuard(m).Delete(t.Context(), token(t, 5), "k", nil); !errors.Is(err, engine.ErrNotFound) || m.Puts != 0 {

@@ -120,7 +120,7 @@ func TestWhereLimitsAreRefused(t *testing.T) {
 	}
 }
 
-// What an upload repeats after each kind of failure, and what it leaves.
+// What an upload repeats after each kind of failure, and what it leaves. Its result counts every request.
 func TestMultipartFaults(t *testing.T) {
 	type answers = map[string][]error
 	for name, tt := range map[string]struct {
@@ -129,6 +129,7 @@ func TestMultipartFaults(t *testing.T) {
 		warns         bool
 	}{
 		"a part is lost":         {answers{"upload-part": {errLost}}, 1, 0, false},
+		"a part is denied":       {answers{"upload-part": {engine.ErrDenied}, "abort": {errLost}}, 1, 2, false},
 		"one conflict":           {answers{"complete": {engine.ErrConflict}}, 1, 0, false},
 		"two lost completions":   {answers{"complete": {errLost, errLost}}, 1, 0, false},
 		"an abort is lost":       {answers{"complete": {engine.ErrDenied}, "abort": {errLost}}, 1, 2, false},
@@ -145,7 +146,14 @@ func TestMultipartFaults(t *testing.T) {
 		g := sharing(m, engine.Options{
 			Backoff: func(int) time.Duration { return 0 }, Logger: slog.New(slog.NewTextHandler(log, nil)),
 		})
-		_, err := g.Put(t.Context(), token(t, 5), "k", engine.Bytes(make([]byte, 10*mib)), &engine.PutOptions{PartSize: engine.MinPart, Concurrency: 1})
+		res, err := g.Put(t.Context(), token(t, 5), "k", engine.Bytes(make([]byte, 10*mib)), &engine.PutOptions{PartSize: engine.MinPart, Concurrency: 1})
+		sent := 0
+		for _, n := range asked {
+			sent += n
+		}
+		if res.Requests != sent {
+			t.Errorf("%s: %v are counted as %d requests", name, asked, res.Requests)
+		}
 		if asked["create-upload"] != tt.begun || asked["abort"] != tt.aborts || (err != nil) != (tt.aborts > 0) || strings.Contains(log.String(), "left behind") != tt.warns {
 			t.Errorf("%s: %v, %v, logged %q", name, asked, err, log)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -59,6 +60,19 @@ func TestWorkerCannotReadTheFence(t *testing.T) {
 		e.next("read", failing(engine.ErrDenied), losingResponse)
 		e.writes(1, "A", engine.Created)
 	})
+}
+
+// A store without a quorum may return 404 for a fence that exists. That must not hide a repair.
+func TestWorkerMeetsAHiddenFence(t *testing.T) {
+	for hidden, want := range map[int]error{1: engine.ErrStale, 3: engine.ErrStale, 100: engine.ErrFenceLost} {
+		withWorkers(t, func(e *workersFixture) {
+			e.openScope()
+			e.is(e.repair(5), nil)
+			e.next("read", slices.Repeat([]intercept{failing(engine.ErrNotFound)}, hidden)...)
+			e.is(e.write(4, "A"), want)
+			e.holds(outputKey, noObject)
+		})
+	}
 }
 
 func TestWorkerRefusesABrokenFence(t *testing.T) {

@@ -43,7 +43,10 @@ func TestRepairWhilePartsAreUploaded(t *testing.T) {
 			e.is(e.repair(9), nil)
 			time.Sleep(3 * time.Second)
 		})
-		e.deeplyEqual(wantRefusal(e.T, e.write(5, uploadedInParts), engine.ErrStale).Claim, floorRecord(jobIssuerID, 9))
+		err := e.write(5, uploadedInParts)
+		r := wantRefusal(e.T, err, engine.ErrStale)
+		e.deeplyEqual(r.Claim, floorRecord(jobIssuerID, 9))
+		e.deeplyEqual(err.Error(), r.Error()) // in the same words as any other write
 		e.deeplyEqual(len(e.store.Written(outputKey)), 0)
 		noUploads(e.T, e.store)
 	})

@@ -519,6 +519,7 @@ func TestWorkerReportsALostResponse(t *testing.T) {
 		start := time.Now().Truncate(time.Second)
 		r := wantRefusal(e.T, e.write(5, "F"), engine.ErrOutcomeUnknown)
 		e.deeplyEqual(r.SettledFrom.Sub(start), 165*time.Second)
+		e.says(r, "if it is not in the object at "+r.SettledFrom.UTC().Format(time.RFC3339)+", by the store's clock, it never will be")
 	})
 }
 
