@@ -368,34 +368,21 @@ func (u fixedBoundaries) Read(p []byte) (int, error) {
 
 const sharedName = "s"
 
-// A sharedScope owns the bucket, and is an [engine.EventIssuer]. Its fence and its key items are not behind the network.
+// A sharedScope owns the bucket. Its fence and its key items are not behind the network.
 type sharedScope struct {
 	*sharedscope.Issuer
 	root *mems3.Store
-
-	mu     sync.Mutex
-	events map[string]engine.Token
 }
 
 func newSharedScope(t *testing.T) *sharedScope {
 	root := mems3.New()
-	return &sharedScope{Issuer: sharedscope.New(t, root, engine.IssuerID{1}, sharedName), root: root, events: make(map[string]engine.Token)}
+	return &sharedScope{Issuer: sharedscope.New(t, root, engine.IssuerID{1}, sharedName), root: root}
 }
 
 // options returns o for a Guard that writes in the scope.
 func (s *sharedScope) options(o engine.Options) *engine.Options {
 	o.RootStore, o.Issuer, o.Waiting = s.root, s.Of, func(engine.Waiting) {}
 	return &o
-}
-
-// IssueFor implements [engine.EventIssuer].
-func (s *sharedScope) IssueFor(ctx context.Context, scope, event string) (_ engine.Token, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.events[event].IsZero() {
-		s.events[event], err = s.Issue(ctx, scope)
-	}
-	return s.events[event], err
 }
 
 // simulate runs one seed in a bubble. Every wait uses the bubble's clock, and the seed sets

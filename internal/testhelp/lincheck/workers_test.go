@@ -19,8 +19,8 @@ import (
 )
 
 // TestWorkersChangingSurroundings delivers events, many of them again, to workers that stay warm
-// behind a bad network. Meanwhile the bucket's settings and profile change. Numbers must only
-// rise, and an event may be acknowledged only if it has written, or a newer event has.
+// behind a bad network. Meanwhile the bucket's settings and profile change, and the table is restored and repaired.
+// Numbers must only rise, and an event may be acknowledged only if it has written, or a newer event has.
 func TestWorkersChangingSurroundings(t *testing.T) {
 	t.Parallel()
 	told := make(map[engine.Outcome]int)
@@ -28,12 +28,15 @@ func TestWorkersChangingSurroundings(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) { runWorkers(t, seed, told) })
 	}
 	t.Logf("outcomes: %v", told)
-	for _, o := range []engine.Outcome{engine.Replaced, engine.AlreadyApplied, worker.Superseded, ""} {
+	for _, o := range []engine.Outcome{engine.Replaced, engine.AlreadyApplied, worker.Superseded, "", engine.Replaced + afterRestore} {
 		if told[o] == 0 && len(seeds()) >= enough {
 			t.Errorf("no delivery ended with %q", o)
 		}
 	}
 }
+
+// afterRestore marks the outcome of an event that came after the last restore of the table.
+const afterRestore = " after a restore"
 
 // An event writes the same bytes as every other to one key.
 type event struct {
@@ -51,12 +54,13 @@ type fleet struct {
 	surroundings
 	seed    uint64
 	mem     *mems3.Store
-	scope   *sharedScope
+	table   *table
 	guards  []*engine.Guard
 	workers []*worker.Worker
 
 	mu     sync.Mutex
 	events []*event
+	purged int // events before this one are not delivered again, since a repair makes them count as new
 }
 
 // blockedFor is more than the time for which an interrupted write blocks its key.
@@ -71,7 +75,7 @@ func (f *fleet) fail(format string, args ...any) {
 
 // newFleet starts the workers.
 func newFleet(t *testing.T, seed uint64, r *rand.Rand) *fleet {
-	f := &fleet{T: t, seed: seed, mem: mems3.New(), scope: newSharedScope(t)}
+	f := &fleet{T: t, seed: seed, mem: mems3.New(), table: newTable(t)}
 	f.mem.Bucket.DefaultSSE = "aws:kms"
 
 	level := r.IntN(3)
@@ -81,7 +85,7 @@ func newFleet(t *testing.T, seed uint64, r *rand.Rand) *fleet {
 			puts: weigh(level, sharedFaults), gets: weigh(level, headFaults), trace: func(string, ...any) {},
 		}
 		backoff := func(n int) time.Duration { return lincheck.Pause(lincheck.Rand(seed, i, n)) }
-		g := engine.New(net, f.scope.options(engine.Options{Profile: f.profile, Backoff: backoff}))
+		g := engine.New(net, f.table.options(engine.Options{Profile: f.profile, Backoff: backoff}))
 		f.guards = append(f.guards, g)
 	}
 	f.deploy("")
@@ -92,7 +96,7 @@ func newFleet(t *testing.T, seed uint64, r *rand.Rand) *fleet {
 func (f *fleet) deploy(replay string) {
 	f.workers = nil
 	for _, g := range f.guards {
-		f.workers = append(f.workers, worker.New(front.Guard(g), f.scope, sharedName, &worker.Options{Logger: slog.New(slog.DiscardHandler), Replay: replay}))
+		f.workers = append(f.workers, worker.New(front.Guard(g), f.table, sharedName, &worker.Options{Logger: slog.New(slog.DiscardHandler), Replay: replay}))
 	}
 }
 
@@ -100,20 +104,47 @@ func runWorkers(t *testing.T, seed uint64, told map[engine.Outcome]int) {
 	r := lincheck.Rand(seed, -3)
 	f := newFleet(t, seed, r)
 	f.mem.Overwrite("existing", "from before", nil)
+	restore := f.table.backUp(t)
 	for range 10 {
 		f.deliver(r)
-		f.change(r, f.mem)
+		switch r.IntN(10) {
+		case 0:
+			restore = f.table.backUp(t)
+		case 1:
+			time.Sleep(time.Second) // a repair gets its numbers from the date
+			restore()
+			f.repair(r)
+		default:
+			f.change(r, f.mem)
+		}
 		time.Sleep(oneOf(r, 0, 0, blockedFor))
 	}
 	time.Sleep(time.Hour) // whatever is still on its way arrives
 	f.check()
-	for _, e := range f.events {
+	for i, e := range f.events {
 		if len(e.acknowledged) == 0 {
 			told[""]++
 		}
 		for _, o := range e.acknowledged {
 			told[o]++
+			if 0 < f.purged && f.purged <= i {
+				told[o+afterRestore]++
+			}
 		}
+	}
+}
+
+// repair follows a restore of the table. The workers stay warm and get events before it, and their earlier requests may still
+// be in flight, although the restored items don't list those.
+func (f *fleet) repair(r *rand.Rand) {
+	f.purged = len(f.events)
+	f.deliver(r)
+	floor, err := f.table.repairCounter()
+	if err == nil {
+		_, err = engine.New(f.mem, f.table.options(engine.Options{Profile: f.profile})).RepairWorkers(f.Context(), floor, nil, false)
+	}
+	if err != nil {
+		f.fail("the repair: %v", err)
 	}
 }
 
@@ -125,8 +156,8 @@ func (f *fleet) deliver(r *rand.Rand) {
 			continue
 		}
 		e := &event{id: strconv.Itoa(len(f.events)), key: fleetKeys[r.IntN(4)/3]}
-		if len(f.events) > 0 && r.IntN(3) == 0 {
-			e = oneOf(r, f.events...)
+		if open := f.events[f.purged:]; len(open) > 0 && r.IntN(3) == 0 {
+			e = oneOf(r, open...)
 		} else {
 			f.events = append(f.events, e)
 		}
