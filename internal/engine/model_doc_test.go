@@ -67,16 +67,30 @@ package engine
 // The writes are puts of three contents, deletes, uploads in parts and updates, alone or two under one
 // token. Workers have positions in one lane in every order, or none, and two may be deliveries of one event. An
 // overtaken worker takes a new token, and so does each round of an update. In some configurations, nobody can
-// predict an ETag. The promises are:
+// predict an ETag.
+//
+// With a sweeper, the key begins with a tombstone, whose number has every place among the workers' tokens. It has a
+// position in their lane, or none. The floor is the lowest worker's token, so the oldest tombstones are below it. The
+// sweeper races one or two workers, or a worker and a second sweeper. It may crash once it has sent a swap, and is then repeated.
+//
+// An item in a bucket never expires, and its release is a compare-and-swap of the whole item, which may arrive after its
+// sender has given up. Its swap is the same step as in a table: a swap that is applied although its response is lost
+// counts as unanswered. TestRacingSwapsOfABucketItem in package issuer checks that the real swap is atomic.
+//
+// The promises are:
 //
 //  1. No write takes effect after one with a higher number or a later position.
 //  2. A put replaces only the write that its worker observed, and an update only the one that it read.
-//  3. A write that is reported as superseded or already applied is not newer than the key's last write.
+//  3. A write that is reported as superseded or already applied is not newer than the key's last write,
+//     or is older than a tombstone without a position.
+//  4. No swap lowers the delete mark, except that a worker's delete may replace the mark of one that has not taken effect.
+//  5. The sweep deletes no live object, and does not end while the tombstone remains.
 //
 // The engine's own code gives each verdict, says which must be confirmed, and builds and parses each change of
-// the item. The loop of a write and the hooks of package worker are modelled. Several lanes, orphans and the
-// limit of sixteen attempts are not. An item lasts two ticks instead of 30 days, and a worker has at most three
-// attempts that anybody still knows of.
+// the item. For a sweep, it also checks the floor and the ETag, and chooses the mark. The loop of a write, the first HEAD
+// of a sweep, the requests for an item in a bucket, and the hooks of package worker are modelled. Several lanes, orphans
+// and their tombstones, and the limit of sixteen attempts are not. An item in a table lasts two ticks instead of 30 days,
+// and a worker has at most three attempts that anybody still knows of.
 //
 // # The waits of workers (model_waits_test.go)
 //

@@ -34,7 +34,7 @@ func (c imConfig) explore(taken map[string]int) (states int, path []string) {
 		taken[step]++
 		next := *s
 		next.canonical()
-		if step == imReordered || step == imBlind || step == imDropped {
+		if imIsViolation(step) && broken == 0 {
 			broken = len(visits)
 		} else if _, ok := known[next]; ok {
 			return
@@ -58,7 +58,7 @@ func (c imConfig) explore(taken map[string]int) (states int, path []string) {
 }
 
 // imOn returns the configuration in which writers with the tokens 1, 2 and 3 run these programs on an object, which is 'A'
-// or imDelete.
+// or imDelete. With a sweeper, the object is a tombstone.
 func imOn(object byte, programs string) imConfig {
 	c := imConfig{programs: strings.Fields(programs), tokens: [3]int8{1, 2, 3}}
 	if object != imDelete {
@@ -89,6 +89,11 @@ func (c imConfig) unpredicted() imConfig {
 	return c
 }
 
+func (c imConfig) inBucket() imConfig {
+	c.bucket = true
+	return c
+}
+
 // inEveryOrder returns c without positions, with positions in every order, and with two deliveries of one event.
 func (c imConfig) inEveryOrder() []imConfig {
 	all := []imConfig{c, c.at(1, 2, 3), c.at(2, 1, 3)}
@@ -97,7 +102,7 @@ func (c imConfig) inEveryOrder() []imConfig {
 	}
 	for i := range len(c.programs) - 1 {
 		// The deliveries may put different content, but make the same kinds of write. An update has its own tokens.
-		kinds := strings.NewReplacer("B", "A", "C", "A", "L", "A")
+		kinds := strings.NewReplacer("B", "A", "C", "A", "L", "A", imSweep, "-")
 		if kinds.Replace(c.programs[i]) == kinds.Replace(c.programs[i+1]) && !strings.ContainsAny(c.programs[i], "ab") {
 			twice := c
 			twice.tokens[i+1] = twice.tokens[i]
@@ -128,6 +133,31 @@ func imEvery(n int, programs string) (all []imConfig) {
 	return all
 }
 
+// imSweeps returns the configurations in which a sweeper races workers that run each of these lists of programs. The
+// tombstone has every place among their tokens and their positions, or no position.
+func imSweeps(lists ...string) (all []imConfig) {
+	for _, list := range lists {
+		workers := strings.Fields(list)
+		for i := range len(workers) + 1 {
+			c := imOn(imDelete, strings.Join(slices.Insert(slices.Clone(workers), i, imSweep), " "))
+			all = append(all, c.inEveryOrder()...)
+			for _, c := range []imConfig{c.at(1, 2, 3), c.at(3, 2, 1)}[:len(workers)] { // one worker has only one order
+				c.positions[i] = 0
+				all = append(all, c)
+			}
+		}
+	}
+	return all
+}
+
+// imInBucket returns the configurations with their item in a bucket.
+func imInBucket(configs []imConfig) (all []imConfig) {
+	for _, c := range configs {
+		all = append(all, c.inBucket())
+	}
+	return all
+}
+
 // imConfigs returns the configurations of the default size, or of the long one.
 func imConfigs() (configs []imConfig) {
 	add := func(faults, ticks int8, more ...imConfig) {
@@ -146,6 +176,10 @@ func imConfigs() (configs []imConfig) {
 		add(1, 0, three...)
 		add(0, 2, three...)
 		add(1, 1, imEvery(3, "A B -")...)
+		add(2, 2, imSweeps("A", "-", "L", "b")...)
+		add(1, 1, imSweeps("A-", "-A", "A B", "A -", "- A", "- -")...)
+		add(2, 1, imInBucket(slices.Concat(imEvery(2, "A B -"), imSweeps("A", "-")))...)
+		add(1, 0, imInBucket(imEvery(3, "A B -"))...)
 		// A run that ends early has a sample of every kind.
 		rand.New(rand.NewPCG(1, 1)).Shuffle(len(configs), func(i, j int) { configs[i], configs[j] = configs[j], configs[i] })
 		return configs
@@ -159,6 +193,19 @@ func imConfigs() (configs []imConfig) {
 		add(1, 0, imOn('A', "B C A"))
 	}
 	add(1, 1, imOn('A', "- B").at(2, 1), imOn('A', "B -"), imOn('A', "A B"))
+
+	add(1, 1, imSweeps("A", "-")...)
+	add(1, 0, imSweeps("L", "b", "A-", "-A")...)
+	add(1, 0, imOn(imDelete, "S -A").twice())
+	add(1, 0, imInBucket(slices.Concat(imEvery(2, "A B -"), imSweeps("A", "-")))...)
+	if !testing.Short() {
+		add(0, 0, imSweeps("A B", "A -", "- A", "- -", "- b")...)
+		add(0, 1, imOn(imDelete, "S A -").inEveryOrder()...)
+		add(0, 1, imOn(imDelete, "S - A").at(1, 3, 2), imOn(imDelete, "A S -"), imOn(imDelete, "S S A"))
+		add(1, 1, imOn(imDelete, "S A -"))
+		add(1, 1, imInBucket([]imConfig{imOn('A', "- B").at(2, 1), imOn('A', "B -"), imOn(imDelete, "S A")})...)
+		add(1, 0, imOn('A', "B CA").inBucket())
+	}
 	return configs
 }
 
@@ -185,6 +232,8 @@ func TestModelOfItems(t *testing.T) {
 		"the write is superseded, or was already applied", "the update starts again", "the update was already applied",
 		"the table refuses the swap", "the table applies the swap, late", "the release is lost", "the attempt stays open", "the item expires",
 		"the store responds: expired", "the store responds: 412", "the store applies a request, but nobody waits for that copy",
+		"the sweep crashes, and is repeated", "the sweep finds that the tombstone is gone", "the table applies the swap of a sweep that will complete a worker's delete",
+		"the bucket rejects a release", "the bucket applies a release, late", "the bucket rejects a release, late",
 	} {
 		if taken[step] == 0 {
 			t.Errorf("never: %s", step)
@@ -222,6 +271,15 @@ func TestModelOfItemsFindsPlantedBugs(t *testing.T) {
 		{"an update forgets the key's position", imOn('A', "A b").at(2, 1)},
 		{"parts have fixed sizes", imOn('A', "LB L")},
 		{"an ETag is wrongly taken for the MD5", imOn('A', "B A").unpredicted()},
+		{"the sweep has no IfETag", imOn(imDelete, "S A")},
+		{"the sweep leaves no mark", imOn(imDelete, "A S")},
+		{"the sweep overwrites a later mark", imOn(imDelete, "S -").with(0, 1)},
+		{"the sweep marks the key with its own token", imOn(imDelete, "S A")},
+		{"the sweep's token is just above the tombstone", imOn(imDelete, "S A")},
+		{"the sweep takes every attempt for dead", imOn(imDelete, "S A")},
+		{"the sweep forgets the position", imOn(imDelete, "S A").at(2, 1)},
+		{"a release has no condition", imOn('A', "B CA").inBucket()},
+		{"a swap without a response counts as applied", imOn('A', "- B").with(1, 0).inBucket()},
 		// The protocol assumes that these don't happen.
 		{"the table is restored", imOn('A', "B -")},
 		{"an object is deleted without s3fence", imOn('A', "B C")},

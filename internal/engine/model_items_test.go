@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"time"
 
@@ -42,7 +43,7 @@ func imWriteOf(metadata map[string]string) imWrite {
 		return imWrite{}
 	}
 	position, _ := strconv.Atoi(metadata[rules.PositionKey])
-	return imWrite{int8(r.Number), int8(r.Sequence), int8(r.WriteID[0]), int8(position), r.State == Deleted}
+	return imWrite{int8(min(r.Number, math.MaxInt8)), int8(r.Sequence), int8(r.WriteID[0]), int8(position), r.State == Deleted}
 }
 
 // follows reports whether w comes after held in their stream.
@@ -139,6 +140,8 @@ type imAttempt struct {
 	swapping bool
 	version  imVersion
 	change   imItem
+	// release is for an item in a bucket. While a release is in flight, change is the item that it would store.
+	release imRelease
 	// copies of the request are in flight. It writes result, and its writer has decided on observed.
 	copies           int8
 	result, observed imObject
@@ -212,7 +215,9 @@ type imConfig struct {
 	faults, ticks     int8
 	// unpredictable says that ETags repeat, but that no writer can compute them.
 	unpredictable bool
-	bug           string
+	// bucket says that the item is an object in a bucket, and not in a table.
+	bucket bool
+	bug    string
 }
 
 // The promises.
@@ -220,7 +225,18 @@ const (
 	imReordered = "REORDERED: a write takes effect after a newer one"
 	imBlind     = "BLIND: a put replaces a write that its writer has not seen"
 	imDropped   = "DROPPED: a write is reported as superseded or applied, but the key has an older one"
+	imLowered   = "LOWERED: a swap lowers the delete mark"
+	imLost      = "LOST: the sweep deletes a live object"
+	imUnswept   = "UNSWEPT: the sweep ends, but the tombstone remains"
 )
+
+func imIsViolation(step string) bool {
+	switch step {
+	case imReordered, imBlind, imDropped, imLowered, imLost, imUnswept:
+		return true
+	}
+	return false
+}
 
 // imRounds is how often an update starts. It needs two rounds for a deleted key.
 const imRounds = 3
@@ -235,6 +251,10 @@ type imSearch struct {
 
 func (c *imSearch) start() imState {
 	s := imState{now: 1, faults: c.faults, counter: 3, object: imObject{etag: c.object}}
+	if tombstone, ok := c.tombstone(); ok {
+		s.object = tombstone
+		s.last = tombstone.by
+	}
 	for i := range c.programs {
 		s.writers[i].token = c.tokens[i]
 		c.begin(&s, i, 0)
@@ -250,7 +270,7 @@ func (c *imSearch) begin(s *imState, i int, place int8) {
 		return
 	}
 	*w = imWriter{stage: imReadsItem, write: place, token: w.token}
-	if imIsUpdate(c.programs[i][place]) {
+	if imIsUpdate(c.programs[i][place]) || c.sweeps(i) {
 		w.stage = imGets
 	}
 }
@@ -258,6 +278,9 @@ func (c *imSearch) begin(s *imState, i int, place int8) {
 func (c *imSearch) steps(s *imState) {
 	for i := range c.programs {
 		c.writerSteps(*s, i)
+		if c.sweeps(i) {
+			c.sweepCrashes(*s, i)
+		}
 	}
 	for slot := range s.attempts {
 		if s.attempts[slot].swapping {
@@ -265,6 +288,9 @@ func (c *imSearch) steps(s *imState) {
 		}
 		if s.attempts[slot].copies > 0 {
 			c.requestArrives(*s, slot)
+		}
+		if s.attempts[slot].release != imNoRelease {
+			c.releaseArrives(*s, slot)
 		}
 	}
 	if s.now <= c.ticks {
@@ -288,6 +314,7 @@ func (c *imSearch) steps(s *imState) {
 // replaceItem gives the item a new version, or removes it.
 func (s *imState) replaceItem(it imItem) {
 	s.item = it
+	s.newItemETag()
 	for i := range s.writers {
 		if s.writers[i].version == imCurrent {
 			s.writers[i].version = imOutdated
@@ -316,9 +343,16 @@ func (c *imSearch) writerSteps(s imState, i int) {
 	w := &s.writers[i]
 	switch w.stage {
 	case imGets:
+		if c.sweeps(i) {
+			c.findsTombstone(&s, i)
+			return
+		}
 		w.got = s.object
-		if s.object.etag == imAbsent {
+		switch s.object.etag {
+		case imAbsent:
 			w.got.by = w.deleted
+		case imTombstone: // a read shows only its metadata
+			w.got.etag = imAbsent
 		}
 		w.observesAgain()
 		c.yield("GET", i, &s)
@@ -360,6 +394,10 @@ func (c *imSearch) writerSteps(s imState, i int) {
 		if s.faults > 0 {
 			s.faults--
 			w.stage = imReleasesAndRetries
+			if c.bug == "a swap without a response counts as applied" {
+				w.stage = imAwaitsResponse
+				s.attempts[w.slot].copies = 1
+			}
 			c.yield("no response to the swap", i, &s)
 		}
 	case imAwaitsResponse:
@@ -375,6 +413,7 @@ func (c *imSearch) writerSteps(s imState, i int) {
 	case imReleasesAndRetries, imReleasesAndEnds:
 		slot := int(w.slot)
 		releases := !w.lost
+		before := s
 		if w.stage == imReleasesAndEnds {
 			c.begin(&s, i, w.write+1)
 		} else {
@@ -384,7 +423,11 @@ func (c *imSearch) writerSteps(s imState, i int) {
 			c.yield("the attempt stays open", i, &s)
 			return
 		}
-		if s.faults > 0 {
+		if c.bucket && s.item.has(slot) {
+			c.releasesInBucket(before, s, slot)
+			return
+		}
+		if s.faults > 0 && !c.bucket {
 			next := s
 			next.faults--
 			c.yield("the release is lost", i, &next)
@@ -397,6 +440,10 @@ func (c *imSearch) writerSteps(s imState, i int) {
 
 // wants returns the object that a writer's current write would leave.
 func (c *imSearch) wants(s *imState, i int) imObject {
+	if c.sweeps(i) {
+		tombstone, _ := c.tombstone()
+		return imObject{by: tombstone.by}
+	}
 	w := &s.writers[i]
 	op := c.programs[i][w.write]
 	o := imObject{by: imWrite{number: c.tokens[i], sequence: w.write + 1, event: c.tokens[i], position: c.positions[i], deletes: op == imDelete}}
@@ -433,7 +480,14 @@ func (c *imSearch) decide(s *imState, i int) {
 	}
 	v, known := c.verdicts[q]
 	if !known {
-		v = q.ask(c.unpredictable, c.bug)
+		if c.sweeps(i) {
+			v = q.askOfSweep(c.floor(), c.bug)
+		} else {
+			v = q.ask(c.unpredictable, c.bug)
+		}
+		if c.bucket {
+			v.change.expires = 0
+		}
 		c.verdicts[q] = v
 	}
 	w.earlier = w.date
@@ -441,6 +495,8 @@ func (c *imSearch) decide(s *imState, i int) {
 	case v.action == wait:
 		w.observesAgain()
 		c.yield("HEAD, and the write waits", i, s)
+	case v.action != replace && c.sweeps(i):
+		c.sweepEnds(s, i)
 	case v.action != create && v.action != replace:
 		if v.mustConfirm {
 			w.stage = imConfirms
@@ -450,7 +506,7 @@ func (c *imSearch) decide(s *imState, i int) {
 			return
 		}
 		c.refused(s, i, v.held)
-	case imIsUpdate(op) && w.head.etag != w.got.etag: // IfETag
+	case w.got.etag != imAbsent && w.head.etag != w.got.etag: // IfETag
 		c.refused(s, i, v.held)
 	case op == imUpload && !w.uploaded:
 		w.uploaded = true
@@ -512,6 +568,10 @@ func (c *imSearch) refused(s *imState, i int, held imWrite) {
 		if s.last.position != 0 {
 			needed = own.follows(s.last)
 		}
+		// A tombstone without a position supersedes every lower number, even that of an event which follows a later write.
+		if t, ok := c.tombstone(); ok && t.by.position == 0 && t.by.outranks(own) {
+			needed = false
+		}
 		c.begin(s, i, w.write+1)
 		if needed {
 			c.yield(imDropped, i, s)
@@ -537,6 +597,16 @@ func (c *imSearch) swapArrives(s imState, slot int) {
 			it.open[k] = s.item.open[k] &^ a.change.open[k]
 		}
 		it.set(slot, true)
+		// Only a worker's delete may lower a mark, and only that of a delete which has not taken effect.
+		held := s.item.mark
+		mayLower := a.result.by.deletes && !c.sweeps(i) && held.outranks(s.last)
+		if held.outranks(it.mark) && !mayLower {
+			c.yield(imLowered, i, &s)
+		}
+		if c.sweeps(i) && held.outranks(a.result.by) {
+			step = "the table applies the swap of a sweep that will complete a worker's delete"
+			a.result.by = held
+		}
 		s.replaceItem(it)
 		if a.result.by.deletes && s.object.etag == imAbsent { // the mark is the whole delete
 			c.takesEffect(&s, i, a.result.by)
@@ -573,6 +643,9 @@ func (c *imSearch) requestArrives(s imState, slot int) {
 		if !deletes && s.last != a.observed.by && s.last != a.result.by {
 			c.yield(imBlind, i, &s)
 		}
+		if c.sweeps(i) && s.object.etag != imTombstone && s.object.etag != imAbsent {
+			c.yield(imLost, i, &s)
+		}
 		c.takesEffect(&s, i, a.result.by)
 		s.object = a.result
 		if deletes {
@@ -600,7 +673,7 @@ func (c *imSearch) takesEffect(s *imState, i int, w imWrite) {
 func (s *imState) canonical() {
 	for slot := range s.attempts {
 		a := &s.attempts[slot]
-		if a.swapping || a.copies > 0 {
+		if a.swapping || a.copies > 0 || a.release != imNoRelease {
 			continue
 		}
 		w := &s.writers[slot/imSlots]
@@ -672,32 +745,37 @@ func (q imQuestion) ask(unpredictable bool, bug string) (result imVerdict) {
 	if v.swap == nil {
 		return result
 	}
+	result.listing, result.change = q.stored(v.swap)
+	q.spoil(bug, &result)
+	return result
+}
 
-	v.swap.attempt.id = "new"
-	change := v.swap.change()
+// stored returns what a swap writes into the item.
+func (q imQuestion) stored(swap *itemSwap) (_ imListing, it imItem) {
+	swap.attempt.id = "new"
+	change := swap.change()
 	stored, err := parseKeyItem(change.Set)
 	if err != nil {
 		panic(err)
 	}
-	result.listing = imListing{imETagOf(stored.open[0].names), int8(stored.open[0].dead.Unix() / 2)}
-	result.change.mark = imWriteOf(itemView{item: stored}.metadata())
+	it.mark = imWriteOf(itemView{item: stored}.metadata())
 	for _, name := range change.Remove {
 		slot, _ := strconv.Atoi(name[len(attrOpen):])
-		result.change.set(slot, true)
+		it.set(slot, true)
 	}
 	if !change.Expires.IsZero() {
-		result.change.expires = q.date + 2
+		it.expires = q.date + 2
 	}
-	q.spoil(bug, &result)
-	return result
+	return imListing{imETagOf(stored.open[0].names), int8(stored.open[0].dead.Unix() / 2)}, it
 }
 
 func (q imQuestion) view(bug string) itemView {
 	view := itemView{head: observation{date: imDate(q.date)}, earlier: imDate(q.earlier), lifetime: time.Second}
 	if q.head.etag != imAbsent {
 		metadata := q.head.by.metadata()
+		differs := q.head.by == q.wants.by && q.head != q.wants && q.head.etag != imTombstone
 		view.head = observation{
-			exists: true, etag: `"` + q.head.etag.String() + `"`, record: metadata[RecordKey], differs: q.head.by == q.wants.by && q.head != q.wants,
+			exists: true, etag: `"` + q.head.etag.String() + `"`, record: metadata[RecordKey], differs: differs,
 			object: Object{Headers: Headers{Metadata: metadata}}, date: view.head.date,
 		}
 	}
@@ -718,6 +796,10 @@ func (q imQuestion) view(bug string) itemView {
 	switch bug {
 	case "the HEAD's own date shows that an attempt is dead":
 		view.earlier = view.head.date
+	case "the sweep takes every attempt for dead":
+		if q.op == imSweep[0] {
+			view.earlier = imDate(math.MaxInt8)
+		}
 	case "the mark does not stand in for the object":
 		view.item.deleted = deleteMark{}
 	case "the mark also counts beside an object":
@@ -736,7 +818,11 @@ func (q imQuestion) spoil(bug string, v *imVerdict) {
 		v.listing.names = q.head.etag
 	case bug == "a put erases the mark" && !deletes:
 		v.change.mark = imWrite{}
-	case bug == "the mark forgets the position":
+	case bug == "the sweep leaves no mark" && q.op == imSweep[0]:
+		v.change.mark = q.mark
+	case bug == "the sweep overwrites a later mark" && q.op == imSweep[0]:
+		v.change.mark = q.wants.by
+	case bug == "the mark forgets the position", bug == "the sweep forgets the position" && q.op == imSweep[0]:
 		v.change.mark.position = 0
 	case bug == "the mark forgets the sequence" && deletes:
 		v.change.mark.sequence = 1
