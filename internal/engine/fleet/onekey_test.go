@@ -12,10 +12,16 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/golden"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/sharedscope"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
+	"github.com/s3fence/s3fence/s3store"
 )
 
 // A slowStore adds latency to the requests for one key: a round trip, plus the time for which
@@ -75,7 +81,7 @@ func compete(t testing.TB, writers int, length time.Duration, open func(writer i
 	for i := range writers {
 		jitter := rand.New(rand.NewPCG(1, uint64(i)))
 		r := &requests{Store: open(i)}
-		g := engine.New(r, &engine.Options{RootStore: root, Issuer: iss.Of, Rand: rand.NewChaCha8([32]byte{byte(i)}), Backoff: func(n int) time.Duration { // the default, with a seed
+		g := vouched.Guard(r, &engine.Options{RootStore: root, Issuer: iss.Of, Rand: rand.NewChaCha8([32]byte{byte(i)}), Backoff: func(n int) time.Duration { // the default, with a seed
 			return time.Duration(jitter.Int64N(int64(min(50*time.Millisecond<<min(n-1, 10), 5*time.Second))))
 		}})
 		wg.Go(func() {
@@ -127,4 +133,26 @@ func TestOneKey(t *testing.T) {
 		fmt.Fprintf(&b, "| %d | %v |\n", n, c)
 	}
 	golden.Section(t, page, "one key on S3", b.String(), *update)
+}
+
+// BenchmarkOneKey measures on MinIO what TestOneKey simulates. The fence and the key's item stay in memory.
+//
+//	S3FENCE_SERVERS=minio go test ./internal/engine/fleet -run - -bench . -benchtime 10x
+func BenchmarkOneKey(b *testing.B) {
+	client, bucket := serverstest.S3Client(serverstest.MinIO(b, nil)), "mem" // the bucket that the scope owns
+	if _, err := client.CreateBucket(b.Context(), &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
+		b.Fatal(err)
+	}
+	store := front.Unseal(s3store.New(client, bucket, nil))
+	for _, n := range []int{1, 2, 8} {
+		b.Run(fmt.Sprintf("writers=%d", n), func(b *testing.B) {
+			if err := store.Delete(b.Context(), "latest"); err != nil {
+				b.Fatal(err)
+			}
+			c := compete(b, n, time.Duration(b.N)*time.Second, func(int) engine.Store { return store })
+			b.ReportMetric(c.written, "written/s")
+			b.ReportMetric(c.stale, "stale/s")
+			b.ReportMetric(c.requests, "requests/s")
+		})
+	}
 }
