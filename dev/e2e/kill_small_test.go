@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -9,12 +10,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
+	"github.com/s3fence/s3fence/internal/testhelp/storeclock"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
@@ -47,6 +50,25 @@ func succeeds(t *testing.T, s *servers.Server, args ...string) string {
 	return string(out)
 }
 
+// permitsExpire is longer than a new owner on MinIO waits for one that was killed.
+const permitsExpire = 15 * time.Minute
+
+// onAClock returns MinIO behind a clock that the test can advance.
+func onAClock(t *testing.T, minio *servers.Server) (*servers.Server, *storeclock.Clock) {
+	clock := storeclock.Start(t, minio, storeclock.Hooks{})
+	return serverstest.At(minio, clock.URL), clock
+}
+
+// laterOwner returns the n-th token of the scope of first, which is from [ownerToken].
+func laterOwner(t *testing.T, first engine.Token, n int64) engine.Token {
+	t.Helper()
+	tok, err := nthToken(t, n).Exclusive(first.Home())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return tok
+}
+
 // A fencedBody is an object: its fencing number, 0 for none, and its bytes.
 type fencedBody struct {
 	number int64
@@ -55,14 +77,17 @@ type fencedBody struct {
 
 // kill -9 in the middle of a small put in a shared scope, and of the adoption of a small or a large object in an exclusive one.
 // Number and bytes are both old or both new at any time, and the same command completes the write. A request that
-// arrives after a later write changes nothing.
+// arrives after a later write changes nothing, even if a newer owner has written the old content again.
 func TestKillOneObject(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	m := serverstest.SharedMinIO(t)
+	minio := serverstest.SharedMinIO(t)
 	const shared, owned = "kill-one", "kill-adopt"
-	makeBuckets(t, m, owned)
-	guards := map[string]*engine.Guard{shared: shareBucket(t, m, shared), owned: vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), owned, nil)), nil)}
+	makeBuckets(t, minio, owned)
+	m, clock := onAClock(t, minio)
+	ownedStore := front.Unseal(s3store.New(serverstest.S3Client(m), owned, nil))
+	guards := map[string]*engine.Guard{shared: shareBucket(t, minio, shared), owned: vouched.Guard(ownedStore, nil)}
+	serverOf := map[string]*servers.Server{shared: minio, owned: m}
 	owner := ownerToken(t, m, owned, 48)
 	var bucket string // of the round
 	rng := rand.New(rand.NewPCG(*killSeed, 3))
@@ -74,7 +99,9 @@ func TestKillOneObject(t *testing.T) {
 		case o.number == 0:
 			_, err = g.Store().Put(t.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: body})
 		case bucket == owned:
+			g = vouched.Guard(ownedStore, &engine.Options{NoWait: true})
 			_, err = g.Put(t.Context(), owner, key, body, &engine.PutOptions{Sequence: 2})
+			err = errors.Join(err, g.Release(t.Context()))
 		default:
 			_, err = g.Put(t.Context(), nthToken(t, o.number), key, body, nil)
 		}
@@ -111,14 +138,14 @@ func TestKillOneObject(t *testing.T) {
 		if round%2 == 1 {
 			body := strings.Repeat("x", []int{10, 7 << 20}[rng.IntN(2)])
 			bucket = owned
-			newest.number = 48 // a newer owner would have to wait
-			args, before, after = []string{"adopt", "--token", owner.String()}, fencedBody{0, body}, fencedBody{48, body}
+			newest.number = owner.Number()
+			args, before, after = []string{"adopt", "--token", owner.String()}, fencedBody{0, body}, fencedBody{owner.Number(), body}
 			complete := faultproxy.Rule{Method: "POST", Query: "uploadId"}
 			requests = append(requests, faultproxy.Rule{Method: "POST", Query: "uploads"}, complete, complete)
 		}
 		args = append(args, "s3://"+bucket+"/"+key, "--write-id", fmt.Sprintf("%032x", round+1))
 		write(key, before)
-		arrive := killAtOneOf(t, m, rng, requests, args)
+		arrive := killAtOneOf(t, serverOf[bucket], rng, requests, args)
 		if is(key, before, after) == after {
 			landed[args[0]]++
 		}
@@ -127,8 +154,13 @@ func TestKillOneObject(t *testing.T) {
 			is(key, before, after)
 		}
 		if rng.IntN(3) > 0 {
-			succeeds(t, m, args...)
+			succeeds(t, serverOf[bucket], args...)
 			is(key, after)
+		}
+		if round%4 == 1 {
+			clock.Skip(permitsExpire)
+			owner = laterOwner(t, owner, owner.Number()+1)
+			newest = fencedBody{owner.Number(), before.body}
 		}
 		write(key, newest)
 		arrive()

@@ -101,11 +101,11 @@ func (f tree) between(t *testing.T, before, after tree) (done int) {
 }
 
 // kill -9 during a sync, in both directions. Each file is in its old or new state, never
-// partial, and the next run completes the sync.
+// partial, and the next run completes the sync. Each upload has a newer owner.
 func TestKillSync(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	m := serverstest.SharedMinIO(t)
+	m, clock := onAClock(t, serverstest.SharedMinIO(t))
 	const bucket = "kill-sync"
 	makeBuckets(t, m, bucket)
 	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
@@ -131,7 +131,7 @@ func TestKillSync(t *testing.T) {
 		}
 		return f
 	}
-	token := ownerToken(t, m, bucket, 1).String() // a newer owner would have to wait for the one that was killed
+	first := ownerToken(t, m, bucket, 1)
 	must := func(args ...string) { succeeds(t, m, args...) }
 	killed := func(args []string, requests int) {
 		killAtOneOf(t, m, rng, []faultproxy.Rule{{Nth: 1 + rng.IntN(requests)}}, args)()
@@ -144,7 +144,8 @@ func TestKillSync(t *testing.T) {
 		sync := func(n int64, from, to string) []string {
 			args := []string{"sync", "-q", "--delete", "--sse", "aws:kms", "--concurrency", "4", from, to}
 			if n > 0 {
-				return append(args, "--token", token, "--sequence", fmt.Sprint(n))
+				clock.Skip(permitsExpire)
+				return append(args, "--no-wait", "--token", laterOwner(t, first, 3*int64(round)+n).String())
 			}
 			return append(args[:3:3], args[5:]...) // nothing is encrypted locally
 		}

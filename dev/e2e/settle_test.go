@@ -3,12 +3,16 @@ package e2e
 import (
 	"bytes"
 	"errors"
+	"io"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"reflect"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -16,6 +20,8 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
+	"github.com/s3fence/s3fence/internal/testhelp/faulty"
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
@@ -95,8 +101,9 @@ func TestSettleUnknownOutcome(t *testing.T) {
 				}
 				defer p.Close()
 				held := p.Hold(faultproxy.Rule{Method: method, Key: key, Nth: nth, Fault: faultproxy.Fault{Kind: faultproxy.Hold}})
+				link := linkTo(t, p)
 				args := tt.args("s3://" + bucket + "/" + prefix)
-				args = append([]string{args[0], "--json", "--endpoint-url", p.URL(), "--token", tokens[bucket]}, args[1:]...)
+				args = append([]string{args[0], "--json", "--endpoint-url", link.URL, "--token", tokens[bucket]}, args[1:]...)
 				env := []string{"S3FENCE_LOCAL=", "S3FENCE_NO_PROOF=1", "AWS_ENDPOINT_URL_S3=http://127.0.0.1:1",
 					"AWS_ACCESS_KEY_ID=" + m.AccessKey, "AWS_SECRET_ACCESS_KEY=" + m.SecretKey, "AWS_REGION=" + m.Region}
 				for name, value := range withTableOf(t, map[string]string{}) {
@@ -106,7 +113,7 @@ func TestSettleUnknownOutcome(t *testing.T) {
 				if arrives == "before" {
 					stderr = cutShortAndArrive(t, p, held, env, tt.stdin, args...)
 				} else {
-					stderr = cutShort(t, held, env, tt.stdin, args...)
+					stderr = cutShortAndDisconnect(t, link, held, env, tt.stdin, args...)
 				}
 				exit, stdout, said := runHint(t, "run-again", withJob(stderr, "printf output"), tt.stdin, env...)
 				want := tt.done
@@ -145,6 +152,42 @@ func TestSettleUnknownOutcome(t *testing.T) {
 					t.Errorf("it holds %q, %v, want %q", &body, err, tt.body)
 				}
 			})
+		}
+	}
+}
+
+// An interrupted claim can be repeated with its token, whether its request arrives before or after that. If the request arrives
+// after a newer owner's claim, it changes nothing.
+func TestSettleInterruptedClaim(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	m := serverstest.SharedMinIO(t)
+	const bucket = "settle-claim"
+	makeBuckets(t, m, bucket)
+	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
+	first := ownerToken(t, m, bucket, 1)
+	claim := func(n int64) []string {
+		return []string{"claim", "--json", "--no-wait", "--token", laterOwner(t, first, n).String(), "s3://" + bucket}
+	}
+	for _, tt := range []struct {
+		interrupted, next int64
+		arrivesFirst      bool
+		want              engine.Outcome
+	}{{1, 1, true, engine.AlreadyApplied}, {2, 2, false, engine.Claimed}, {3, 4, false, engine.Claimed}} {
+		p := faulty.Proxy(t, m.URL)
+		held := p.Hold(faultproxy.Rule{Method: http.MethodPut, Key: engine.ScopeFenceKey("", first.Scope()), Fault: faultproxy.Fault{Kind: faultproxy.Hold}})
+		if code, said := interruptAt(t, m, p, held, claim(tt.interrupted)...)(); code != 130 {
+			t.Fatalf("%+v: exit code %d, want 130\n%s", tt, code, said)
+		}
+		if tt.arrivesFirst {
+			letArrive(t, p, held)
+		}
+		if said := succeeds(t, m, claim(tt.next)...); !strings.Contains(said, `"outcome":"`+string(tt.want)+`"`) {
+			t.Errorf("%+v: %s", tt, said)
+		}
+		letArrive(t, p, held)
+		if r, err := g.Claimed(t.Context(), first.Scope()); err != nil || r.Number != tt.next {
+			t.Errorf("%+v: the fence has %v, %v", tt, r, err)
 		}
 	}
 }
@@ -248,28 +291,30 @@ func TestSettleUnderTakenToken(t *testing.T) {
 }
 
 // An interrupted sync says to run it again. The destination then matches the source, whether the
-// lost request arrives before or after the second sync.
+// lost request arrives before or after the second sync. That sync has the given token again, or is a newer owner.
 func TestSettleInterruptedSync(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	m := serverstest.SharedMinIO(t)
-	const bucket = "settle-sync"
-	makeBuckets(t, m, bucket)
-	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
+	minio := serverstest.SharedMinIO(t)
 	earlier := folderOf(t, map[string][]byte{"old": []byte("1")})
 	source := folderOf(t, map[string][]byte{"new": []byte("2")})
-	for _, key := range []string{"new", "old"} {
+	for _, tt := range []struct{ token, key string }{{"given", "new"}, {"given", "old"}, {"own", "new"}, {"own", "old"}} {
 		for _, arrives := range []string{"before", "after"} {
-			name := key + "-" + arrives
+			name := tt.token + "-" + tt.key + "-" + arrives
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
+				m, clock := onAClock(t, minio)
+				bucket := serverstest.Name(t) // all its fences are dated by this clock
+				makeBuckets(t, m, bucket)
+				g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
 				p, err := faultproxy.New(m.URL)
 				if err != nil {
 					t.Fatal(err)
 				}
 				defer p.Close()
+				link := linkTo(t, p)
 				url := "s3://" + bucket + "/" + name + "/"
-				env := []string{"S3FENCE_LOCAL=", "S3FENCE_NO_PROOF=1", "S3FENCE_ISSUER=s3://" + bucket + "/counters", "AWS_ENDPOINT_URL_S3=" + p.URL(),
+				env := []string{"S3FENCE_LOCAL=", "S3FENCE_NO_PROOF=1", "S3FENCE_ISSUER=s3://" + bucket + "/counters", "AWS_ENDPOINT_URL_S3=" + link.URL,
 					"AWS_ACCESS_KEY_ID=" + m.AccessKey, "AWS_SECRET_ACCESS_KEY=" + m.SecretKey, "AWS_REGION=" + m.Region}
 				run := func(args ...string) string {
 					t.Helper()
@@ -284,20 +329,25 @@ func TestSettleInterruptedSync(t *testing.T) {
 				}
 				run("init", "--scope", name, "--exclusive", url)
 				run("put", "-r", "--scope", name, earlier, url)
-				// A newer owner would have to wait for the interrupted one.
-				sync := []string{"sync", "--delete", "--token", run("token", "issue", "--scope", name), source, url}
-				method := map[string]string{"new": http.MethodPut, "old": http.MethodDelete}[key]
-				held := p.Hold(faultproxy.Rule{Method: method, Key: name + "/" + key, Nth: 1, Fault: faultproxy.Fault{Kind: faultproxy.Hold}})
+				syncs := []string{"run", "--no-wait", "--scope", name, "--", exe(), "sync", "--delete", source, url}
+				if tt.token == "given" {
+					syncs = []string{"sync", "--delete", "--token", run("token", "issue", "--scope", name), source, url}
+				}
+				method := map[string]string{"new": http.MethodPut, "old": http.MethodDelete}[tt.key]
+				held := p.Hold(faultproxy.Rule{Method: method, Key: name + "/" + tt.key, Nth: 1, Fault: faultproxy.Fault{Kind: faultproxy.Hold}})
 				var said string
 				if arrives == "before" {
-					said = cutShortAndArrive(t, p, held, env, "", sync...)
+					said = cutShortAndArrive(t, p, held, env, "", syncs...)
 				} else {
-					said = cutShort(t, held, env, "", sync...)
+					said = cutShortAndDisconnect(t, link, held, env, "", syncs...)
 				}
 				if !strings.Contains(said, "run the sync again") {
 					t.Fatal(said)
 				}
-				run(sync...)
+				if tt.token == "own" {
+					clock.Skip(permitsExpire)
+				}
+				run(syncs...)
 				if arrives == "after" {
 					letArrive(t, p, held)
 				}
@@ -325,6 +375,37 @@ func cutShortAndArrive(t *testing.T, p *faultproxy.Proxy, held *faultproxy.Injec
 	stderr = cutShortInto(t, &drainWatcher{draining: held.Release}, held, env, stdin, args...)
 	letArrive(t, p, held)
 	return stderr
+}
+
+// cutShortAndDisconnect is [cutShort] for a command that reaches the proxy through link. It ends an owner's wait for its
+// requests by closing their connections. The request stays held, and has not expired.
+func cutShortAndDisconnect(t *testing.T, link *httptest.Server, held *faultproxy.Injection, env []string, stdin string, args ...string) (stderr string) {
+	t.Helper()
+	return cutShortInto(t, &drainWatcher{draining: sync.OnceFunc(link.CloseClientConnections)}, held, env, stdin, args...)
+}
+
+// linkTo starts a server that passes every request on to p.
+func linkTo(t *testing.T, p *faultproxy.Proxy) *httptest.Server {
+	transport := &http.Transport{DisableCompression: true}
+	relay := &httputil.ReverseProxy{
+		Transport: transport,
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.Out.URL.Scheme, r.Out.URL.Host = "http", strings.TrimPrefix(p.URL(), "http://")
+		},
+		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
+	}
+	link := loopback.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, err := io.ReadAll(r.Body) // the response closes the original, perhaps before the relay has read its end
+		if err != nil {
+			panic(http.ErrAbortHandler)
+		}
+		r = r.Clone(r.Context())
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		relay.ServeHTTP(w, r)
+	}))
+	t.Cleanup(transport.CloseIdleConnections)
+	t.Cleanup(link.Close)
+	return link
 }
 
 // A drainWatcher collects a command's standard error, and calls draining if the command waits for its requests.

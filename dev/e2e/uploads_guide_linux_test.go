@@ -156,7 +156,7 @@ func TestInitHintsForAnUpload(t *testing.T) {
 	followAs(t, anUploader(t), script, `scope with-table: created.*\nit is shared`, `scope many: created.*\nit is exclusive`)
 }
 
-// init gets past one 500. If they don't end, it fails.
+// init gets past one 500. If they don't end, it fails, and creates no scope.
 func TestInitWith500s(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -169,7 +169,8 @@ func TestInitWith500s(t *testing.T) {
 		Fault: faultproxy.Fault{Kind: faultproxy.Status, Status: http.StatusInternalServerError},
 	}
 	lasting := proxy.Add(rule)
-	u.run(t, 1, "status 500", args...)
+	u.run(t, 1, "status 500", "init", "--issuer", "dynamodb://"+u.bucket, "--workers", "--scope", "uploads", u.url)
+	u.run(t, 18, "scope uploads: it has no counter", "token", "issue", "--issuer", "dynamodb://"+u.bucket, "--root", u.url, "--scope", "uploads")
 	lasting.Remove()
 	rule.Times = 1
 	once := proxy.Add(rule)
