@@ -326,19 +326,29 @@ func (h *History) porcupine() []porcupine.Operation {
 	return ops
 }
 
+// resent reports whether the last version repeats the one before it, which has replaced identical content. That write has left the
+// ETag as it was, so the retry after its lost response is applied too.
+func resent(written []Written) bool {
+	if len(written) < 3 {
+		return false
+	}
+	replaced, first, again := written[len(written)-3], written[len(written)-2], written[len(written)-1]
+	return *first.Record == *again.Record && first.Content == again.Content && replaced.Content == first.Content
+}
+
 // checkWritten compares the applied writes with the clients' results. It checks each write's
 // own guarantees, without a search.
 func (h *History) checkWritten(written []Written) error {
 	var last engine.Fence
 	applied := make(map[state]bool)
-	for _, w := range written {
+	for i, w := range written {
 		if w.Record == nil {
 			if h.LosesRecords {
 				return nil // nothing more can be said
 			}
 			return fmt.Errorf("%q was written without a record", w.Content)
 		}
-		if w.Record.Fence().Compare(last) <= 0 {
+		if w.Record.Fence().Compare(last) <= 0 && !resent(written[:i+1]) {
 			return fmt.Errorf("%s was written after %s", w.Record.Fence(), last)
 		}
 		last = w.Record.Fence()
