@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -18,6 +17,7 @@ import (
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 )
 
 func putInput(key string) *s3.PutObjectInput {
@@ -169,7 +169,7 @@ func TestCallWithAnotherEndpoint(t *testing.T) {
 	ctx := t.Context()
 	l := open(t)
 	o := own(t, s3fence.Options{Embedded: l})
-	other := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("%s left the process", r.Method) }))
+	other := loopback.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("%s left the process", r.Method) }))
 	defer other.Close()
 	for name, option := range map[string]func(*s3.Options){
 		"http":  func(o *s3.Options) { o.BaseEndpoint = &other.URL },

@@ -14,6 +14,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
@@ -251,7 +252,7 @@ func TestPostgresAfterACrash(t *testing.T) {
 	}
 	var hold, held atomic.Bool
 	forward := httputil.NewSingleHostReverseProxy(store)
-	network := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	network := loopback.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/wals/") && hold.Load() {
 			forward.ServeHTTP(httptest.NewRecorder(), r)
 			held.Store(true)

@@ -5,13 +5,14 @@ package engines
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 )
 
 // These tests check what docs/reference/engines.md says about each tool, with and without the setting that it names.
@@ -21,7 +22,7 @@ const checkedRun = `s3fence run "$OUT/" --check-bypass --require-guarded -- `
 // secondStore starts a store that refuses every request. It returns the variable with its URL, and a count of requests.
 func (s *site) secondStore() (string, *atomic.Int64) {
 	var heard atomic.Int64
-	replica := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	replica := loopback.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		heard.Add(1)
 		w.WriteHeader(http.StatusForbidden)
 	}))

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -26,6 +25,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	_ "github.com/s3fence/s3fence/internal/testhelp/keepalive"
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -124,7 +124,7 @@ func siteAt(t *testing.T, store *servers.Server, clients []string) *site {
 	s.check(os.CopyFS(s.dir, os.DirFS("testdata")))
 
 	// An engine that misses the endpoint, or phones home, gets no further than this.
-	outside := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	outside := loopback.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		t.Errorf("a request for the outside: %s %s", r.Method, r.Host)
 		w.WriteHeader(http.StatusForbidden)
 	}))

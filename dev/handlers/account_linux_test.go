@@ -4,7 +4,6 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -25,6 +24,7 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -61,7 +61,7 @@ func newAccountOn(t *testing.T, minio *servers.Server) *account {
 	a.direct = serverstest.S3Client(a.minio)
 	_, err := a.direct.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &a.bucket})
 	check(t, err)
-	api := httptest.NewServer(http.FileServer(http.Dir(a.apiFiles)))
+	api := loopback.NewServer(http.FileServer(http.Dir(a.apiFiles)))
 	t.Cleanup(api.Close)
 	a.s3 = faulty.Proxy(t, a.minio.URL)
 	a.tables = faulty.Proxy(t, a.dynalite.URL)

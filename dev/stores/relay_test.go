@@ -12,6 +12,8 @@ import (
 	"net/url"
 	"testing"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 )
 
 // grace is how long s3fence waits for the answer to a write before it may hang up.
@@ -40,5 +42,5 @@ func (s *store) relay(t *testing.T, before func(*http.Request)) *httptest.Server
 		before(r)
 		proxy.ServeHTTP(w, r.WithContext(ctx))
 	}
-	return httptest.NewServer(http.HandlerFunc(forward))
+	return loopback.NewServer(http.HandlerFunc(forward))
 }

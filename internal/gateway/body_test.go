@@ -3,7 +3,6 @@ package gateway_test
 import (
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"net/http/httptrace"
 	"net/textproto"
 	"strings"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/gateway"
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 )
 
 // The timeout cancels the request before the read returns. The answer is the same if the guard
@@ -22,7 +22,7 @@ func TestSilentBodyCancelsFirst(t *testing.T) {
 	l := openLocal(t)
 	o := (&gatewayFixture{store: front.Unseal(l.Store("bucket")), bucket: "bucket", forward: gateway.FromStore(front.Unseal(l.Store("bucket"))), issuer: l}).unserved(t)
 	o.gateway.SetTimes(0, time.Millisecond)
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	srv := loopback.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answered := make(chan struct{})
 		defer close(answered)
 		r = r.Clone(r.Context())

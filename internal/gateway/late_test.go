@@ -113,6 +113,8 @@ func TestEveryLateWriteIsTold(t *testing.T) {
 	w.owner(t)
 	var last bodyKeeper
 	o.Client = s3.New(o.Options(), func(c *s3.Options) { c.HTTPClient = &last })
+	// A part changes no object, so it is refused only once a read of the fence has shown the newer owner.
+	refused(t, o.writes("first"), "PreconditionFailed", "stale")
 	for name, write := range map[string]func() error{
 		"put":     func() error { return o.writes("new") },
 		"stream":  func() error { return ok(o.put("new", strings.Repeat("x", 9<<20))) },

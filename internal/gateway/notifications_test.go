@@ -6,7 +6,6 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -44,7 +44,7 @@ func (w *gatewayFixture) notifying(t *testing.T, rules string) *notifyingStore {
 	s := &notifyingStore{Store: w.store}
 	s.status.Store(http.StatusOK)
 	s.rules.Store(&rules)
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	server := loopback.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		s.reads.Add(1)
 		w.WriteHeader(int(s.status.Load()))
 		_, _ = io.WriteString(w, "<NotificationConfiguration>"+*s.rules.Load()+"</NotificationConfiguration>")

@@ -8,7 +8,6 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,6 +22,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/golden"
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 )
 
 // An object store at DynamoDB's endpoint answers in XML, a proxy in plain text.
@@ -42,7 +42,7 @@ func TestOtherServer(t *testing.T) {
 		{400, `{"__type":"com.amazon.coral.service#AccessDeniedException","message":"no"}`, false, false},
 		{200, `{"Table":`, true, false},
 	} {
-		srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		srv := loopback.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			if answer.cut {
 				w.Header().Set("Content-Length", strconv.Itoa(len(answer.text)+1))
 			}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 )
 
 func TestWarningsOutlastAThrottledRequest(t *testing.T) {
@@ -28,7 +28,7 @@ func TestWarningsOutlastAThrottledRequest(t *testing.T) {
 	} {
 		for status, retried := range map[int]bool{http.StatusServiceUnavailable: true, http.StatusTooManyRequests: true, http.StatusForbidden: false} {
 			var failed atomic.Bool
-			store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			store := loopback.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if r.Method == http.MethodGet && !failed.Swap(true) {
 					w.WriteHeader(status)
 					return
@@ -66,7 +66,7 @@ func TestRulesThatRefuseANewSharedScope(t *testing.T) {
 		{".s3fence/staging/", "s3://bucket", false},
 		{"in/", "s3://bucket", false},
 	} {
-		store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		store := loopback.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprintf(w, "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter><Prefix>%s</Prefix></Filter>"+
 				"<Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>", c.prefix)
 		}))

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -13,6 +12,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 )
 
 func TestWarnOfSuspension(t *testing.T) {
@@ -20,7 +20,7 @@ func TestWarnOfSuspension(t *testing.T) {
 		server, status string
 		warns          bool
 	}{{"Ceph Object Gateway", "Suspended", true}, {"nginx", "Suspended", true}, {"MinIO", "Suspended", false}, {"Ceph Object Gateway", "", false}} {
-		store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		store := loopback.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Server", c.server)
 			fmt.Fprintf(w, "<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>", c.status)
 		}))

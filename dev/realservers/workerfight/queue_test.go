@@ -8,7 +8,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"sync"
 	"sync/atomic"
@@ -18,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 )
 
@@ -57,7 +57,7 @@ func (q *queue) settle(event []byte, handled bool) {
 
 // webhook returns a URL that takes MinIO's notifications.
 func (q *queue) webhook(t *testing.T) string {
-	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	server := loopback.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		event, err := io.ReadAll(r.Body)
 		if err == nil && r.Method == http.MethodPost {
 			q.send(bytes.TrimSpace(event))

@@ -3,7 +3,6 @@ package inprocess
 import (
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/s3fence/s3fence/internal/gateway"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 )
 
 // Programs use such a listing to check that the bucket exists, and that they may list it.
@@ -39,7 +39,7 @@ func TestListingOfNoKeysWithMiddleware(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := httptest.NewServer(g)
+	server := loopback.NewServer(g)
 	defer server.Close()
 	client := s3.New(s3.Options{
 		Region: "us-east-1", BaseEndpoint: &server.URL, UsePathStyle: true, Credentials: credentials.NewStaticCredentialsProvider(key.Access, key.Secret, ""),

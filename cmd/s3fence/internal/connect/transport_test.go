@@ -6,13 +6,14 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/http/httptrace"
 	"sync"
 	"sync/atomic"
 	"testing"
 
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
+
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 )
 
 // Concurrent requests each have their own connection, and later requests reuse these
@@ -23,7 +24,7 @@ func TestConnectionsAreKept(t *testing.T) {
 			const atOnce, waves = 128, 3
 			var opened, other, offered atomic.Int64
 			var here sync.WaitGroup // until the whole wave has arrived
-			s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			s := loopback.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if r.ProtoMajor != 1 {
 					other.Add(1)
 				}

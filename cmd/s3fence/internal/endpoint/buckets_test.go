@@ -13,11 +13,12 @@ import (
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/store/address"
+	"github.com/s3fence/s3fence/internal/testhelp/loopback"
 )
 
 // A bucket in another region is read with a signature for that region.
 func TestOtherBucketsRegion(t *testing.T) {
-	store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	store := loopback.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Amz-Bucket-Region", "eu-west-1")
 		if !strings.Contains(r.Header.Get("Authorization"), "/eu-west-1/s3/") {
 			w.WriteHeader(http.StatusMovedPermanently)
