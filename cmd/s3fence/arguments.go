@@ -15,6 +15,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // checkNoSecrets applies [cli.CheckNoSecret] to the command line before it is parsed, so that any later message may quote
@@ -111,31 +112,53 @@ func (a *app) refuseCarriageReturn() error {
 	return nil
 }
 
-// parseRunURL reads run URL [FLAGS] -- CMD as run --scope URL [FLAGS] -- CMD. Parsing has stopped at the URL.
-func (a *app) parseRunURL() error {
+// parseRunURLs reads run URL... [FLAGS] -- CMD. The first URL becomes --scope, unless that is a URL already. Parsing has
+// stopped at a URL.
+func (a *app) parseRunURLs() error {
 	flags := a.proc.Cmd.Flags()
-	rest := flags.Args()
-	if a.proc.Cmd.Traits.Hosts != traits.Child || flags.ArgsLenAtDash() == 0 || !cli.URLScheme.MatchString(flags.Arg(0)) {
+	atURL := func() bool { return flags.ArgsLenAtDash() != 0 && cli.URLScheme.MatchString(flags.Arg(0)) }
+	if a.proc.Cmd.Traits.Hosts != traits.Child || !atURL() {
 		return nil
 	}
-	url := rest[0]
-	at := len(a.proc.Args) - len(rest)
-	named := a.settings.Given.Scope.FromFlag
-	a.proc.Args = slices.Insert(slices.Clone(a.proc.Args), at, "--scope")
-	if err := flags.Parse(a.proc.Args[at:]); err != nil {
+	given := &a.settings.Given.Scope
+	first := given.Value
+	if !given.FromFlag || !s3text.IsURL(first) {
+		first = flags.Arg(0)
+		named := given.FromFlag
+		at := len(a.proc.Args) - flags.NArg()
+		a.proc.Args = slices.Insert(slices.Clone(a.proc.Args), at, "--scope")
+		if err := a.parseAfterURL(first, a.proc.Args[at:]); err != nil {
+			return err
+		}
+		if named {
+			return urlIsScope(first)
+		}
+	}
+	for atURL() && slices.Contains(flags.Args(), "--") {
+		a.scopes.Further = append(a.scopes.Further, flags.Arg(0))
+		if err := a.parseAfterURL(flags.Arg(0), flags.Args()[1:]); err != nil {
+			return err
+		}
+	}
+	if given.Value != first {
+		return urlIsScope(first)
+	}
+	return a.proc.Cmd.ValidateArgs(flags.Args())
+}
+
+// parseAfterURL continues to parse the command line of run, and checks the URL at which it had stopped.
+func (a *app) parseAfterURL(url string, args []string) error {
+	flags := a.proc.Cmd.Flags()
+	if err := flags.Parse(args); err != nil {
 		return flagError(a.proc.Cmd.Command, err)
 	}
 	if help, _ := flags.GetBool("help"); help { // cobra owns this flag
 		return pflag.ErrHelp
 	}
-	if _, _, err := cli.ParseURL(url); err != nil {
-		return err
-	}
-	if named || a.settings.Given.Scope.Value != url {
-		return usage.Errorf("the URL %s is the scope: leave out --scope", url)
-	}
-	if flags.ArgsLenAtDash() != 0 && cli.URLScheme.MatchString(flags.Arg(0)) && slices.Contains(flags.Args(), "--") {
-		return usage.Errorf("a run has one URL, but was given two; to own several prefixes, create a named scope, as in docs/troubleshooting.md#owns-only")
-	}
-	return a.proc.Cmd.ValidateArgs(flags.Args())
+	_, _, err := cli.ParseURL(url)
+	return err
+}
+
+func urlIsScope(url string) error {
+	return usage.Errorf("the URL %s is the scope: leave out --scope", url)
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -19,7 +20,7 @@ import (
 // start reads the flags that all commands share.
 func (a *app) start(c *cobra.Command) error {
 	a.proc.Choose(c)
-	if err := a.parseRunURL(); err != nil {
+	if err := a.parseRunURLs(); err != nil {
 		return err
 	}
 	if err := errors.Join(trimEnvironment(), trimFlags(c.Flags())); err != nil {
@@ -32,7 +33,7 @@ func (a *app) start(c *cobra.Command) error {
 	if a.proc.Cmd.Host != nil {
 		a.proc.Cmd.Host.QueueOutput()
 	}
-	a.out.ShowURLs(append([]string{a.settings.Given.Scope.Value}, a.proc.Operands()...))
+	a.out.ShowURLs(slices.Concat([]string{a.settings.Given.Scope.Value}, a.scopes.Further, a.proc.Operands()))
 	a.out.URLs = append(a.out.URLs, a.settings.Env.Runs.URLs()...)
 	if err := a.out.OpenLog(); err != nil {
 		return err
@@ -84,7 +85,7 @@ func (a *app) resolveScope(ctx context.Context) (err error) {
 	}
 	a.scopes.Choice, err = a.scopes.Choice.Resolve(ctx, func(ctx context.Context, q owner.Query) (*owner.Scope, error) {
 		a.proc.Cmd.StartEarly(ctx)
-		s, err := a.scopes.FindURL(ctx, q)
+		s, err := a.scopes.FindWithFurther(ctx, q)
 		if a.proc.Cmd.Host != nil {
 			err = a.proc.Cmd.Host.StartError(err)
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/store/owned"
 )
 
 // A Run is one of the runs that surround a program, which may be nested.
@@ -21,8 +22,9 @@ type Run struct {
 // store and root they use themselves.
 type RunPlace struct {
 	Store StoreAddress
-	Root  string // "" if the run has not claimed its scope
-	URL   string // of the scope, for messages
+	Root  string   // "" if the run has not claimed its scope
+	URL   string   // of the scope, for messages
+	Owns  []string // the scope's prefixes
 }
 
 // A StoreAddress is the directory of an embedded store, or the endpoint and the region of any other store.
@@ -51,7 +53,7 @@ func (runs Runs) All() (all []Run) {
 		run := Run{Token: tok, Sequence: runs[text][0]}
 		if len(runs[text]) > 1 {
 			v, _ := url.ParseQuery(runs[text][1]) // it keeps what it can parse
-			run.Place = &RunPlace{StoreAddress{v.Get("local"), v.Get("endpoint"), v.Get("region")}, v.Get("root"), v.Get("url")}
+			run.Place = &RunPlace{StoreAddress{v.Get("local"), v.Get("endpoint"), v.Get("region")}, v.Get("root"), v.Get("url"), v["owns"]}
 		}
 		all = append(all, run)
 	}
@@ -83,6 +85,7 @@ func (runs Runs) With(run Run) Runs {
 	if p := run.Place; p != nil {
 		v := url.Values{"local": {p.Store.Local}, "endpoint": {p.Store.Endpoint}, "region": {p.Store.Region}, "root": {p.Root}, "url": {p.URL}}
 		maps.DeleteFunc(v, func(_ string, values []string) bool { return values[0] == "" })
+		v["owns"] = p.Owns
 		all[text] = append(all[text], v.Encode())
 	}
 	return all
@@ -96,4 +99,14 @@ func (runs Runs) URLs() (urls []string) {
 		}
 	}
 	return urls
+}
+
+// Owning returns the run whose scope owns the object or the prefix at url. It is zero if there is none.
+func (runs Runs) Owning(url string) Run {
+	for _, run := range runs.All() {
+		if run.Place != nil && owned.Covers(run.Place.Owns, url) {
+			return runs.Of(run.Token.Scope())
+		}
+	}
+	return Run{}
 }

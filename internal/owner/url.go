@@ -29,6 +29,9 @@ type prefix struct {
 	// tried is the place whose listing Find has tried, if any, and listingErr is the result.
 	tried      Place
 	listingErr error
+	// prepared is set if a [Group] has created the scope and tested its store. storeTest is then held during that test.
+	prepared  bool
+	storeTest *sync.Mutex
 }
 
 // findURL finds the scope that owns a prefix, or the one that its first use would create.
@@ -145,16 +148,43 @@ func (s *Scope) Exists(ctx context.Context) error {
 // with a new Guard.
 var errProven = errors.New("the store has just been tested")
 
-// use creates the scope of a URL if this is its first use. It tests the store first if necessary.
-func (o *Owner) use(ctx context.Context) error {
+// useOptions returns the options for the first use of the scope's URL. mistaken reports that the URL seems to name a file, although
+// a prefix is needed.
+func (o *Owner) useOptions() (opts scope.UseOptions, mistaken bool) {
 	s := o.scope
 	file := s.prefix.file || o.opts.Writes+"/" == s.URL
-	mistaken := s.prefix.likeFile && !file
-	opts := scope.UseOptions{
+	mistaken = s.prefix.likeFile && !file
+	return scope.UseOptions{
 		Numbered: s.Numbered(), Number: s.Number, File: file, OnlyFile: s.prefix.file,
 		DryRun: o.opts.Claim.DryRun || mistaken, RunStoreTest: s.testStore, OpenBucket: s.Site.Store, CheckExpiry: s.Site.CheckExpiry,
 		Site: &s.prefix.configured,
+	}, mistaken
+}
+
+// checkUse makes the checks of [Owner.use], and creates nothing.
+func (o *Owner) checkUse(ctx context.Context) error {
+	s := o.scope
+	g, err := s.prefix.configured.Guard(ctx, s.prefix.bucket)
+	if err != nil {
+		return err
 	}
+	opts, mistaken := o.useOptions()
+	opts.DryRun = true
+	opts.Found = s.recent().absent
+	found, err := scope.Use(ctx, g, s.URL, opts)
+	switch {
+	case err != nil || found.Fence != nil:
+		return err
+	case mistaken:
+		return scope.FileError{Err: s.notFolder()}
+	}
+	return scope.CheckNoWorkers(ctx, s.Site, s.URL)
+}
+
+// use creates the scope of a URL if this is its first use. It tests the store first if necessary.
+func (o *Owner) use(ctx context.Context) error {
+	s := o.scope
+	opts, mistaken := o.useOptions()
 	for {
 		g, err := s.prefix.configured.Guard(ctx, s.prefix.bucket)
 		if err != nil {
@@ -209,6 +239,10 @@ func (s *Scope) notFolder() error {
 // testStore runs the store test on the scope's bucket, unless the bucket is known to fail it. It returns
 // errProven on success.
 func (s *Scope) testStore(ctx context.Context) error {
+	if test := s.prefix.storeTest; test != nil {
+		test.Lock()
+		defer test.Unlock()
+	}
 	at := s.prefix.configured
 	url := "s3://" + s.prefix.bucket
 	unproven := s.checkStore(ctx)

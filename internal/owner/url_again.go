@@ -35,6 +35,9 @@ func (s *Scope) findLost(ctx context.Context) error {
 // prepare creates the scope of a URL at its first use, and tests its store again if the profile is gone.
 func (o *Owner) prepare(ctx context.Context) error {
 	s := o.scope
+	if s.prefix.prepared {
+		return nil
+	}
 	if s.prefix.unsettled {
 		first := s.prefix.missing
 		if err := o.use(ctx); err != nil {

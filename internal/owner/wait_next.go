@@ -7,6 +7,7 @@ import (
 	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/issuer"
+	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/store/owned"
 )
 
@@ -25,7 +26,7 @@ type Outlook struct {
 func OutlookOf(state engine.ScopeState, lease issuer.LeaseRecord) *Outlook {
 	o := &Outlook{start: permitsOver(state.Exclusive)}
 	if !lease.Free() {
-		o.Stopped = Expired(lease) || Overdue(lease)
+		o.Stopped = scope.Stopped(lease)
 		o.Beating = !o.Stopped
 		o.watch = secondsUntil(lease.Expiry())
 	}

@@ -21,8 +21,8 @@ import (
 type StatusOptions struct {
 	// URL is a location in the bucket whose root holds the fences. Status compares the
 	// [engine.Guard.Traces] under URL with the fences. If URL is a prefix other than the root, Status omits
-	// the scopes that are known to own nothing that overlaps it. It then also omits the intact unconverted
-	// scopes that have no trace there. It always omits the scopes of other buckets. It may omit
+	// the scopes that are known to own nothing that overlaps it. It always omits the scopes of other buckets, and the
+	// intact unconverted scopes that have neither a selected fence nor a trace under URL. It may omit
 	// a scope of which only a table has a record, if another scope was found under URL.
 	// Default: the fences are read from the roots that the scopes' counters record or their URLs name.
 	URL string
@@ -63,6 +63,15 @@ func (st *ScopeStatus) ForWorkers() bool {
 	}
 	_, ofURL := scopename.Bucket(st.Scope)
 	return st.Counter != nil && (st.Counter.Shared || (ofURL && st.Counter.Home == ""))
+}
+
+// URL returns a URL that selects the scope. If none is known, it returns the scope's name. near is a URL that may be in the scope.
+func (st *ScopeStatus) URL(near string) string {
+	if f := st.Fence.Exclusive; f != nil && len(f.Owns) > 0 {
+		return f.Owns[0]
+	}
+	url, _ := scopename.URL(st.Scope, near)
+	return cmp.Or(url, st.Scope)
 }
 
 // ErrUnlisted means that the fences or the counters could not be listed.

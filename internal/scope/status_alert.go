@@ -51,7 +51,7 @@ func DescribeRun(r engine.Run) string {
 	return string(r.Outcome) + at
 }
 
-// An Alert decides whether the runs of some scopes need attention. It uses only the store's clock.
+// An Alert decides whether the runs of some scopes need attention. It uses the store's clock, except to find a heartbeat [Stopped].
 type Alert struct {
 	// MaxAge is how recently a run must have succeeded, and how long a run may stay unfinished.
 	MaxAge time.Duration
@@ -66,8 +66,8 @@ type Alert struct {
 	workers string
 }
 
-// Check notes a scope's last success. It returns [ErrRunFailed] if the scope's newest run is overdue, or if its last
-// known result is not a success.
+// Check notes a scope's last success. It returns [ErrRunFailed] if the scope's newest run is overdue or has lost its
+// heartbeat, or if its last known result is not a success.
 func (a *Alert) Check(st ScopeStatus) error {
 	f := st.Fence.Exclusive
 	if f == nil || engine.IsLeft(f.Claim()) {
@@ -89,14 +89,20 @@ func (a *Alert) Check(st ScopeStatus) error {
 		a.recent = a.recent || (!st.LastSuccess.IsZero() && !st.LastSuccess.Before(cutOff))
 	}
 	run := st.LastResult()
-	if len(st.Runs) > 0 && st.Runs[0].Outcome == engine.RunUnfinished && st.Runs[0].Owner.Start.Before(cutOff) {
+	unfinished := len(st.Runs) > 0 && st.Runs[0].Outcome == engine.RunUnfinished
+	dead := unfinished && Stopped(st.Lease) && st.Lease.Token.Number() >= st.Runs[0].Owner.Number
+	if dead || (unfinished && st.Runs[0].Owner.Start.Before(cutOff)) {
 		run = &st.Runs[0]
 	}
 	if run == nil || run.Outcome == engine.RunSucceeded {
 		return nil
 	}
+	what := DescribeRun(*run)
+	if dead {
+		what = "began at " + run.Owner.Start.UTC().Format(time.RFC3339) + " and has not ended, but its heartbeat has stopped"
+	}
 	return sdkerr.Worded(fmt.Sprintf("run %s of scope %s %s; to clear this, run the job again until it succeeds, or end the scope permanently with s3fence leave",
-		run.Owner.Issuer.Label(run.Owner.Number), scopename.Title(st.Scope, f.Owns...), DescribeRun(*run)), ErrRunFailed)
+		run.Owner.Issuer.Label(run.Owner.Number), scopename.Title(st.Scope, f.Owns...), what), ErrRunFailed)
 }
 
 // End returns [ErrNoSuccess] unless a run of one of the checked scopes has succeeded within MaxAge. where completes the

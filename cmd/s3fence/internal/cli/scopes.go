@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/resolve"
 	"github.com/s3fence/s3fence/internal/dirsync"
@@ -21,7 +23,9 @@ type Scopes struct {
 	Result   *owner.Result  // nil unless the command is a run
 	Journals bool           // the command keeps a journal, with which a later process can finish its run
 	Lookups  hint.Lookups
+	Further  []string       // the URLs of a run after its first
 	resolved []*owner.Scope // the scopes that were given as URLs
+	further  []*owner.Scope // of Further
 	claimed  engine.Token   // the token for --number, once the number is used up
 
 	settings *Settings
@@ -72,6 +76,14 @@ func (sc *Scopes) Follow(s *owner.Scope, err error) error {
 		sc.Current = s
 	}
 	return err
+}
+
+// Blame makes s the scope that the hints are about, if it is one of a run's further scopes.
+func (sc *Scopes) Blame(s *owner.Scope) {
+	if slices.Contains(sc.further, s) {
+		sc.Current = s
+		sc.Choice.Scope = s.Name
+	}
 }
 
 // Site returns the site of the command's scope, or the configured one if no scope has been found.
@@ -163,6 +175,37 @@ func (sc *Scopes) FindURL(ctx context.Context, q owner.Query) (*owner.Scope, err
 	return s, nil
 }
 
+// FindWithFurther is [Scopes.FindURL], and concurrently finds the scopes of the Further URLs.
+func (sc *Scopes) FindWithFurther(ctx context.Context, q owner.Query) (*owner.Scope, error) {
+	further := make([]*owner.Scope, len(sc.Further))
+	var finding errgroup.Group
+	for i, url := range sc.Further {
+		q := sc.Choice.Query(url)
+		finding.Go(func() (err error) {
+			further[i], err = owner.Find(ctx, sc.stores.Site, q)
+			return err
+		})
+	}
+	s, err := sc.FindURL(ctx, q)
+	if err = cmp.Or(err, finding.Wait()); err != nil {
+		return nil, err
+	}
+	for _, other := range further {
+		sc.resolved = append(sc.resolved, other)
+		sc.out.URLs = append(sc.out.URLs, other.URL)
+	}
+	sc.further = further
+	return s, nil
+}
+
+// FurtherScopes returns the scopes of the Further URLs.
+func (sc *Scopes) FurtherScopes(ctx context.Context) []*owner.Scope {
+	for _, s := range sc.further {
+		s.Outer = sc.OuterRuns(ctx, s.Name)
+	}
+	return sc.further
+}
+
 // Take is [owner.Scope.Take], and keeps what the command's hints need to know.
 func (sc *Scopes) Take(ctx context.Context, s *owner.Scope, g *engine.Guard, opts owner.Options) (*owner.Owner, error) {
 	sc.stores.FollowKeys(ctx, s.Landmark(g, s.Token)) // the wait for a lease can be long
@@ -214,6 +257,9 @@ func (sc *Scopes) SettleInterrupted(ctx context.Context, bucket, key string, res
 
 // MeantAsPrefix reports whether the user may have meant url, a prefix of the scope, to have objects under it.
 func (sc *Scopes) MeantAsPrefix(scope, url string) bool {
+	if slices.Contains(sc.Further, url) {
+		return true
+	}
 	if prefix, known := sc.Choice.MeansPrefix(scope); known {
 		return prefix
 	}

@@ -51,7 +51,7 @@ func split(c *cobra.Command, t traits.Command, args []string) line {
 		case path > 0:
 			l.arguments = append(l.arguments, argument{texts: args[:1], path: true})
 			path--
-		case t.Hosts == traits.Child && !l.takesAsScope(arg):
+		case t.Hosts == traits.Child && !s3text.IsURL(arg):
 			l.arguments = append(l.arguments, job)
 			return l
 		default:
@@ -104,11 +104,6 @@ func (l line) shortFlags(group string) (flags []argument) {
 		rest = rest[n:]
 	}
 	return flags
-}
-
-// takesAsScope reports whether word, as the next argument, is the URL that may precede a job.
-func (l line) takesAsScope(word string) bool {
-	return s3text.IsURL(word) && !l.has("scope") && l.operands() == nil
 }
 
 // hasJob reports whether the command starts the program that follows its --.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/scope"
@@ -146,5 +147,26 @@ func (cmd Command) ForOutside(err error, s *owner.Scope, owns []string, url stri
 	if c.Kind == engine.CureCorrectKey {
 		return cmd.For(err)
 	}
+	if c.Kind == meantScope && cmd.mayAddURL(url) {
+		c = addURL(url)
+	}
 	return []string{fact + cmd.Hint(c)}
+}
+
+// mayAddURL reports whether the command is a run of URLs, or is inside one, that could also own the prefix of the object at url.
+func (cmd Command) mayAddURL(url string) bool {
+	s := cmd.Found
+	if s == nil || s.Numbered() || s.Token.Issuer().Numbered() || s.ForWorkers() || ownableFolder(url) == "" {
+		return false
+	}
+	if cmd.Traits.Hosts == traits.Child {
+		return s.URL != ""
+	}
+	_, ofURL := scope.Bucket(s.Name)
+	return ofURL && cmd.InRun && !s.Token.IsZero()
+}
+
+// addURL returns the fix for a job's write to the object at url, which none of its run's scopes owns.
+func addURL(url string) engine.Cure {
+	return engine.Fix("if the job must write there too, add a URL such as " + s3text.ShellWord(ownableFolder(url)) + " to its run: s3fence run URL URL -- CMD")
 }

@@ -30,10 +30,18 @@ type runJSON struct {
 	Scope  string `json:"scope"`
 	Token  int64  `json:"token,omitempty"`
 	Number string `json:"number,omitempty"`
-	Exit   *int   `json:"exit,omitempty"` // CMD's
+	// Scopes has all scopes of the run, beginning with the one above.
+	Scopes []runScopeJSON `json:"scopes"`
+	Exit   *int           `json:"exit,omitempty"` // CMD's
 	// Guarded is nil with --guard-s3=false.
 	Guarded *guardedJSON `json:"guarded,omitempty"`
 	findingsJSON
+}
+
+type runScopeJSON struct {
+	Scope string   `json:"scope"`
+	Token int64    `json:"token"`
+	Owns  []string `json:"owns"`
 }
 
 type runFlags struct {
@@ -49,12 +57,15 @@ func (h *Host) RunCommand() *cli.Command {
 	c := cli.Declare(traits.Command{Hosts: traits.Child, Scope: traits.TakesToken, Runs: true}, &cobra.Command{
 		DisableFlagsInUseLine: true, // flags after CMD would be its own
 
-		Use:   "run URL [FLAGS] -- CMD ARG...",
+		Use:   "run URL... [FLAGS] -- CMD ARG...",
 		Short: "Run a command as the only owner of a prefix or a scope",
 		Long: `Run starts CMD as the only owner of the prefix at URL. It acquires a lease (an expiring
 lock) and a fencing token, and starts a gateway: a local S3 endpoint that adds the token
 to CMD's writes and refuses stale ones. CMD finds the gateway through AWS_ENDPOINT_URL_S3
 or S3FENCE_ENDPOINT. A client that uses another endpoint bypasses s3fence.
+
+With several URLs, run owns each of them as a scope of its own, and starts CMD only when it
+has them all.
 
 To get the tokens from DynamoDB, first run "s3fence init --scope URL --issuer
 dynamodb://TABLE". With --token or --number, run does not acquire a lease. --owner labels
@@ -155,6 +166,9 @@ func runJob(ctx context.Context, h *Host, args []string, f runFlags) error {
 		return err
 	}
 	j := runJSON{Op: "run", Scope: own.scope, Token: own.token.Number(), Number: report.Number(own.token.Issuer(), own.token.Number())}
+	for _, m := range own.Members {
+		j.Scopes = append(j.Scopes, runScopeJSON{m.Scope.Name, m.Owner.Token.Number(), m.Owns})
+	}
 	code, err := runCommand(ctx, h, own, cmd, f, &j)
 	releaseOwner(ctx, h, own, cmp.Or(err, exited(args[0], code)))
 	j.Outcome = "done"

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os/exec"
-	"slices"
 	"strings"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
@@ -24,14 +23,20 @@ func runCommand(ctx context.Context, h *Host, own *runOwner, cmd *exec.Cmd, f ru
 	if err != nil {
 		return 0, err
 	}
-	h.passBucketOwners(&env, slices.Concat(own.owns, []string{"s3://" + own.bucket, h.scopes.Site().Counters}))
-	owning, fenceOut := context.WithCancelCause(own.held)
+	used := own.Owns()
+	for _, m := range own.Members {
+		used = append(used, "s3://"+m.Bucket, m.Scope.Site.Counters)
+	}
+	h.passBucketOwners(&env, used)
+	owning, fenceOut := context.WithCancelCause(own.Context())
 	defer fenceOut(nil)
 	notes := nested.Run(own.dir.Notes)
-	if err := notes.Open(h.settings.Env.Run, own.token); err != nil {
+	if err := notes.Open(h.settings.Env.Run, own.Tokens()...); err != nil {
 		return 0, err
 	}
-	go func() { fenceOut(notes.AwaitLate(owning, own.token)) }()
+	for _, tok := range own.Tokens() {
+		go func() { fenceOut(notes.AwaitLate(owning, tok)) }()
+	}
 	var e *runEndpoint
 	if f.guard.on {
 		if e, err = openEndpoint(ctx, h, own, &env, f, fenceOut); err != nil {
@@ -73,6 +78,7 @@ func runCommand(ctx context.Context, h *Host, own *runOwner, cmd *exec.Cmd, f ru
 			h.out.Log.WarnContext(ctx, strings.ReplaceAll(why, "-", " ")+": terminating "+target, "grace", f.grace) // the error follows at the end
 		},
 	})
+	own.signalled = ctx.Err() != nil
 	own.dir.Restore() // the command's last step may have cleaned the temporary directory
 	before := writesOf(own, e)
 	if errors.As(err, new(supervise.StartError)) {
@@ -95,7 +101,10 @@ func runCommand(ctx context.Context, h *Host, own *runOwner, cmd *exec.Cmd, f ru
 	if !errors.Is(loss, engine.ErrLeaseLost) && !errors.Is(loss, engine.ErrStale) { // a successor may take over once the job is done
 		err = cmp.Or(err, loss)
 	}
-	if err = cmp.Or(err, notes.Late(own.token)); errors.Is(err, engine.ErrStale) {
+	for _, tok := range own.Tokens() {
+		err = cmp.Or(err, notes.Late(tok))
+	}
+	if errors.Is(err, engine.ErrStale) {
 		err = cli.WithExitCode(err, cli.ExitCode(engine.ErrStale)) // even if the write may have been applied in time
 	}
 	if cmd.Process == nil {
@@ -113,9 +122,11 @@ func runCommand(ctx context.Context, h *Host, own *runOwner, cmd *exec.Cmd, f ru
 func writesOf(own *runOwner, e *runEndpoint) (w supervise.Writes) {
 	// An upload ends during a write, so checking uploads before writes sees at least one of the two.
 	notes := nested.Run(own.dir.Notes)
-	w.Uploading = notes.Sees(own.token, nested.Uploading)
-	w.Connected = notes.Sees(own.token, nested.Connected)
-	w.Busy, w.Progress, w.Failed = notes.Writes(own.token)
+	for _, tok := range own.Tokens() {
+		w.Uploading = w.Uploading || notes.Sees(tok, nested.Uploading)
+		w.Connected = w.Connected || notes.Sees(tok, nested.Connected)
+	}
+	w.Busy, w.Progress, w.Failed = notes.Writes(own.Tokens()...)
 	if e == nil {
 		return w
 	}

@@ -58,18 +58,23 @@ func (r Run) noted(name string) bool {
 // Open prepares the directory before the run's command starts. other is the run whose command has
 // started this one, if any. Files that several commands change are created now, since the commands may
 // run as different users, and since only what exists now is restored if the directory is cleaned.
-func (r Run) Open(other Run, tok engine.Token) error {
+func (r Run) Open(other Run, tokens ...engine.Token) error {
 	other.note(inner)
 	text, _ := json.Marshal(other.withOuter()) // they are strings
 	errs := []error{
 		os.WriteFile(r.file(outer), text, 0o600), rundir.MakeReadable(r.file(outer)),
 		os.Mkdir(r.file(refusalsFolder), 0o700), rundir.Share(r.file(refusalsFolder)),
 	}
-	for _, note := range []string{wrote, synced, tried, looked, late(tok), late(tok) + lost, late(tok) + changed} {
+	notes := []string{wrote, synced, tried, looked}
+	counters := []string{allRefusals, unnamed, notesMade, notesSettled, writesEnded, writesInterrupted}
+	for _, tok := range tokens {
+		notes = append(notes, late(tok), late(tok)+lost, late(tok)+changed)
+		counters = append(counters, writing.file(tok), Uploading.file(tok), Connected.file(tok))
+	}
+	for _, note := range notes {
 		errs = append(errs, os.WriteFile(r.file(note), notYet, 0o600), rundir.Share(r.file(note)))
 	}
-	counters := []string{allRefusals, unnamed, notesMade, notesSettled, writesEnded, writesInterrupted}
-	for _, name := range append(counters, writing.file(tok), Uploading.file(tok), Connected.file(tok)) {
+	for _, name := range counters {
 		errs = append(errs, os.WriteFile(r.file(name), nil, 0o600), rundir.Share(r.file(name)))
 	}
 	return errors.Join(errs...)

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/gofrs/flock"
@@ -90,6 +91,7 @@ func (r Run) BeginWrite(ctx context.Context, tok engine.Token) (end func()) {
 
 // Writes reports whether a command is writing under tok, how many writes have ended, and how many of those
 // were interrupted.
-func (r Run) Writes(tok engine.Token) (busy bool, ended, interrupted int64) {
-	return r.Sees(tok, writing), r.counted(writesEnded), r.counted(writesInterrupted)
+func (r Run) Writes(tokens ...engine.Token) (busy bool, ended, interrupted int64) {
+	busy = slices.ContainsFunc(tokens, func(tok engine.Token) bool { return r.Sees(tok, writing) })
+	return busy, r.counted(writesEnded), r.counted(writesInterrupted)
 }

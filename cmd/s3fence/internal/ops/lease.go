@@ -14,7 +14,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/issuer"
-	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/scope"
 )
 
 // leaseJSON is what lease show prints, and part of what lease break prints.
@@ -41,7 +41,7 @@ type leaseJSON struct {
 func newLeaseJSON(op string, r issuer.LeaseRecord) leaseJSON {
 	return leaseJSON{
 		Op: op, Scope: r.Token.Scope(), Owner: r.Owner, Token: r.Token.Number(), Issuer: r.Token.Issuer().String(),
-		Since: r.Since.UTC(), Beat: r.Beat.UTC(), TTL: r.TTL.Milliseconds(), Root: r.Root, Expired: owner.Expired(r),
+		Since: r.Since.UTC(), Beat: r.Beat.UTC(), TTL: r.TTL.Milliseconds(), Root: r.Root, Expired: scope.Expired(r),
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/scope"
 )
 
 // leaseBreakJSON is what lease break prints. The lease is the one that it found.
@@ -128,7 +129,7 @@ func (op *Operator) confirmBreak(ctx context.Context, held issuer.LeaseRecord, y
 		wait := console.Printable(w.String())
 		return op.out.Confirm(ctx, who+"\n"+wait+".\nBreaking its lease "+useless+".\n", wait+"; breaking its lease "+useless)
 	}
-	if owner.Expired(held) {
+	if scope.Expired(held) {
 		who += "; the next run takes it without a break"
 		return op.out.Confirm(ctx, who+".\n", who+"; pass --yes to break it anyway")
 	}

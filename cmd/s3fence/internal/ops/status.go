@@ -37,6 +37,7 @@ type statusJSON struct {
 	Problems []report.Problem `json:"problems,omitempty"`
 	Note     string           `json:"note,omitempty"`
 
+	url    string // what was selected, for the problems of no particular scope
 	digest report.Digest
 	table  dynamo.Table
 	places []string // the issuers that have the scopes' counters
@@ -66,9 +67,11 @@ code 1 if it finds a problem or can't read something.
 
 A failed run changes the exit code only with --max-age, which makes status an alert. It
 then exits with code 1 if no run under URL has succeeded within that time. It also does so
-if any scope's newest run failed, was replaced, or began before that time and has not
-ended. While a run is in progress, the one before it counts. Unknown results and scopes
-that were left don't count. All times are the store's.
+if any scope's newest run failed or was replaced. A run that has not ended fails the alert
+if it began before that time, or if its heartbeat has stopped. While a run is in progress,
+the one before it counts. Unknown results and scopes that were left don't count. Times are
+the store's, but a heartbeat is compared with this machine's clock. With -q, status prints
+only problems.
 
 Problems include a damaged fence (the object that records the highest claimed
 token), a counter that is missing, restored or behind the fence, a scope that must be
@@ -87,11 +90,10 @@ With --scope, it needs no list permission, prints all known owners instead of th
 three, and always prints the fence's key. Listing a DynamoDB table reads all of its items,
 so for the URL of a job, status asks the table only for the scopes that the bucket names.
 
-Status omits each scope that has neither its fence nor a prefix in the bucket of
-URL. If URL is a prefix other than the root, it also omits those that own nothing above or
-under it, and unconverted scopes that wrote none of the objects it compares. If a scope
-has no fence under this root and your role may not read it, status assumes that it belongs
-to another team. Idle scopes and scopes that were ended with leave come last. If there are
+Status omits each scope that has neither its fence, nor a prefix, nor one of those objects
+in the bucket of URL. If URL is a prefix other than the root, it also omits those that own
+nothing above or under it. If a scope has no fence under this root and your role may not
+read it, status assumes that it belongs to another team. Idle scopes and scopes that were ended with leave come last. If there are
 more than 20 of either kind, status prints only their count unless you pass --json.`,
 		Example: `  # 1. show all scopes
   s3fence status s3://bucket
@@ -148,6 +150,7 @@ func runStatus(ctx context.Context, op *Operator, args []string, alert *scope.Al
 		return err
 	}
 	j := statusJSON{Op: "status", Root: root, IssuerURL: s.IssuerName, Complete: true, digest: report.Digest{URL: o.URL}}
+	j.url = cmp.Or(s.url, o.Scope, o.URL)
 	j.causes = report.Causes{}
 	j.table = dynamo.Of(s.Issuer)
 	if root == "" {
@@ -168,7 +171,7 @@ func runStatus(ctx context.Context, op *Operator, args []string, alert *scope.Al
 		alert.URL = o.URL
 	}
 	var complete int64 // scopes that need no table
-	var alarms []error // they come last, so that no other output buries them
+	var alarms []alarm // they come last, so that no other output buries them
 	for st, err := range s.Status(ctx, o) {
 		switch {
 		case ctx.Err() != nil:
@@ -186,11 +189,11 @@ func runStatus(ctx context.Context, op *Operator, args []string, alert *scope.Al
 			return op.statusOfURL(ctx, args[0], alert)
 		}
 		if alert != nil {
-			alarms = append(alarms, alert.Check(st))
+			alarms = append(alarms, alarm{st.URL(o.URL), alert.Check(st)})
 		}
 		j.Scopes++
 		j.found += int64(len(st.Problems))
-		line := report.NewScope(st, newProblem)
+		line := report.NewScope(st, func(err error) report.Problem { return newProblem(st.URL(o.URL), err) })
 		if st.Counter != nil {
 			line.IssuerURL = st.IssuerName
 			j.addPlace(line.IssuerURL)
@@ -199,6 +202,9 @@ func runStatus(ctx context.Context, op *Operator, args []string, alert *scope.Al
 		repeats := j.causes.Repeats(st.Problems...)
 		if repeats && !op.out.JSON {
 			j.unread++
+			continue
+		}
+		if op.printsOnlyProblems() && len(st.Problems) == 0 {
 			continue
 		}
 		if !op.out.JSON && o.Scope == "" && j.digest.Hold(line) {
@@ -231,13 +237,22 @@ func runStatus(ctx context.Context, op *Operator, args []string, alert *scope.Al
 		j.problem(op, engine.WithCures(errNoScopes, whichBucket))
 	}
 	if alert != nil {
-		alarms = append(alarms, alert.End(selection(s, o)))
+		alarms = append(alarms, alarm{j.url, alert.End(selection(s, o))})
 	}
-	for _, err := range alarms {
-		j.problem(op, err)
+	for _, a := range alarms {
+		j.problemAt(op, a.url, a.err)
 	}
 	return j.end(op)
 }
+
+// An alarm is the result of the alert for the runs at url.
+type alarm struct {
+	url string
+	err error
+}
+
+// printsOnlyProblems reports whether status leaves out the scopes without a problem, and a summary without one.
+func (op *Operator) printsOnlyProblems() bool { return op.out.Quiet && !op.out.JSON }
 
 // errNoScopes keeps a status that has looked in no bucket from passing for a healthy one.
 var errNoScopes = errors.New("the issuer has no scope, and status finds the others only if you pass the URL of their bucket")
@@ -273,7 +288,7 @@ func statusOptions(s adminSite, args []string) (o scope.StatusOptions, root stri
 	return o, cli.Location{Bucket: bucket}.WithKey(s3text.Folder(prefix)).URL, nil
 }
 
-func newProblem(err error) report.Problem {
+func newProblem(url string, err error) report.Problem {
 	f := cli.NewFailure(err)
 	switch {
 	case errors.Is(err, scope.ErrRunFailed):
@@ -281,15 +296,18 @@ func newProblem(err error) report.Problem {
 	case errors.Is(err, scope.ErrNoSuccess):
 		f.Reason = "no-success"
 	}
-	return report.Problem{Reason: f.Reason, Error: f.Error}
+	return report.Problem{Reason: f.Reason, Error: f.Error, URL: url}
 }
 
 // problem reports err, unless it is nil, as a problem that belongs to no particular scope.
-func (j *statusJSON) problem(op *Operator, err error) {
+func (j *statusJSON) problem(op *Operator, err error) { j.problemAt(op, j.url, err) }
+
+// problemAt is [statusJSON.problem] for a problem of the scope or the prefix at url.
+func (j *statusJSON) problemAt(op *Operator, url string, err error) {
 	if err == nil {
 		return
 	}
-	j.Problems = append(j.Problems, newProblem(err))
+	j.Problems = append(j.Problems, newProblem(url, err))
 	j.found++
 	if errors.Is(err, scope.ErrUnlisted) {
 		j.Complete = false
@@ -389,6 +407,9 @@ func (j *statusJSON) end(op *Operator) (err error) {
 	}
 	if j.Note != "" {
 		text += "\n" + j.Note
+	}
+	if op.printsOnlyProblems() && err == nil {
+		return nil
 	}
 	return errors.Join(op.out.Answer(j, j.digest.Text()+text), err)
 }

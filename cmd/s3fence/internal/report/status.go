@@ -50,6 +50,10 @@ type claim struct {
 	Number string `json:"number,omitempty"`
 	Issuer string `json:"issuer"`
 	Owner  *Owner `json:"owner,omitempty"`
+	// The other fields are set for an owner that was a run.
+	Result engine.RunOutcome `json:"result,omitempty"`
+	Exit   int               `json:"exit,omitempty"`
+	End    *time.Time        `json:"end,omitempty"`
 }
 
 // lease is a scope's last lease.
@@ -67,6 +71,8 @@ type lease struct {
 type Problem struct {
 	Reason string `json:"reason"`
 	Error  string `json:"error"`
+	// URL is a value for --scope: that of the problem's scope, or else the URL that was selected, if any.
+	URL string `json:"url,omitempty"`
 }
 
 // NewScope describes a scope. explain describes each of its problems.
@@ -108,10 +114,11 @@ func NewScope(st scope.ScopeStatus, explain func(error) Problem) Scope {
 		j.Claim = &claim{Token: c.Number, Number: Number(c.Issuer, c.Number), Issuer: c.Issuer.String()}
 	}
 	if r := st.Lease; !r.Version.IsZero() {
-		j.Lease = &lease{!r.Released, owner.Expired(r), r.Owner, r.Token.Number(), r.Since.UTC(), r.Beat.UTC(), r.TTL.Milliseconds()}
+		j.Lease = &lease{!r.Released, scope.Expired(r), r.Owner, r.Token.Number(), r.Since.UTC(), r.Beat.UTC(), r.TTL.Milliseconds()}
 	}
 	for _, o := range st.Owners {
-		j.Owners = append(j.Owners, claim{o.Number, Number(o.Issuer, o.Number), o.Issuer.String(), NewOwner(&o)})
+		r := runOf(st, o)
+		j.Owners = append(j.Owners, claim{o.Number, Number(o.Issuer, o.Number), o.Issuer.String(), NewOwner(&o), r.Outcome, r.Exit, When(r.End)})
 	}
 	for _, err := range st.Problems {
 		j.Problems = append(j.Problems, explain(err))
@@ -163,7 +170,7 @@ func (s Scope) Text(inFull bool) string {
 		case engine.IsLeft(&engine.Record{Number: o.Number}):
 			row("left by", o.String())
 		default:
-			row("owner", o.Issuer.Label(o.Number)+": "+OwnerRow(o))
+			row("owner", o.Issuer.Label(o.Number)+": "+OwnerRow(o)+ending(runOf(st, o)))
 		}
 	}
 	s.rows(row)
@@ -189,7 +196,7 @@ func Holder(r issuer.LeaseRecord) string {
 	switch {
 	case r.Released:
 		return "free; it was held by " + r.String()
-	case owner.Expired(r):
+	case scope.Expired(r):
 		return "expired; it was held by " + r.String()
 	}
 	return "held by " + r.String()
@@ -198,7 +205,7 @@ func Holder(r issuer.LeaseRecord) string {
 // Lease is [Holder] as a sentence about the lease's scope.
 func Lease(r issuer.LeaseRecord) string {
 	subject := "scope "
-	if owner.Expired(r) {
+	if scope.Expired(r) {
 		subject = "the lease of scope "
 	}
 	return subject + r.Token.Scope() + " is " + console.Printable(Holder(r))
@@ -207,7 +214,7 @@ func Lease(r issuer.LeaseRecord) string {
 // Heartbeat describes a lease's last heartbeat. If that seems overdue, it adds its age, which compares two clocks.
 func Heartbeat(r issuer.LeaseRecord) string {
 	text := "last heartbeat " + r.Beat.UTC().Format(time.RFC3339)
-	if owner.Overdue(r) {
+	if scope.Overdue(r) {
 		text += fmt.Sprintf(" (%v ago)", time.Since(r.Beat).Round(time.Second))
 	}
 	return fmt.Sprintf("%s, ttl %v", text, r.TTL)

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
@@ -80,4 +81,29 @@ func (j Runs) rows(row func(name, value string)) {
 	if j.LastSuccess != nil && !shown {
 		row("succeeded", "last at "+j.LastSuccess.Format(time.RFC3339))
 	}
+}
+
+// runOf returns the run of one of the scope's owners. It is zero if that owner was no run.
+func runOf(st scope.ScopeStatus, o engine.Owner) engine.Run {
+	for _, r := range st.Runs {
+		if r.Owner.Issuer == o.Issuer && r.Owner.Number == o.Number {
+			return r
+		}
+	}
+	return engine.Run{}
+}
+
+// ending returns what the row of an owner adds about its run r, which may be zero.
+func ending(r engine.Run) string {
+	if r.Outcome == "" {
+		return ""
+	}
+	text := "; " + string(r.Outcome)
+	if r.Exit != 0 {
+		text += fmt.Sprintf(" (exit code %d)", r.Exit)
+	}
+	if !r.End.IsZero() {
+		text += ", ended " + r.End.UTC().Format(time.RFC3339)
+	}
+	return text
 }

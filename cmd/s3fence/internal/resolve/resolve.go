@@ -193,6 +193,7 @@ func (c *Choice) setToken(tok Setting) {
 
 // chooseToken decides where the token comes from, once the scope has its name.
 func (c *Choice) chooseToken(ctx context.Context) error {
+	c.followDestination()
 	c.setToken(c.joinRun())
 	switch t := c.in.Traits; {
 	case t.Scope == 0, t.Scope == traits.Reads:
@@ -201,6 +202,19 @@ func (c *Choice) chooseToken(ctx context.Context) error {
 		return c.CheckTokenFlag(ctx)
 	}
 	return c.useExportedToken()
+}
+
+// followDestination selects the scope of the surrounding run that owns the command's destination, if the command would
+// otherwise use the token of a run that does not.
+func (c *Choice) followDestination() {
+	in := c.in
+	if c.Source != Environment || in.Traits.Destination == nil || in.Runs[in.Token.Value] == nil {
+		return
+	}
+	if tok := in.Runs.Owning(in.Traits.Destination(in.Args)).Token; !tok.IsZero() && tok.String() != in.Token.Value {
+		c.Scope = tok.Scope()
+		c.pinned = true
+	}
 }
 
 // joinRun makes the command join the surrounding run of its scope, if there is one. A new token would put a run that
