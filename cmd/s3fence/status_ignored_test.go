@@ -8,12 +8,12 @@ import (
 func TestStatusPrefersItsURLToTheVariable(t *testing.T) {
 	inHistory(t, "with S3FENCE_SCOPE", func(l *scopeSimulation) {
 		run := func(scope, line string) string {
-			var out strings.Builder
+			var out, errs strings.Builder
 			env := map[string]string{"S3FENCE_LOCAL": l.dir, "S3FENCE_SCOPE": scope}
-			a := newApp(strings.NewReader(""), &out, &out, func(name string) string { return env[name] })
+			a := newApp(strings.NewReader(""), &out, &errs, func(name string) string { return env[name] })
 			a.stores.Local = l.local
 			if code := a.main(l.Context(), strings.Fields(line)); code != 0 {
-				l.Fatalf("s3fence %s: exit %d\n%s", line, code, &out)
+				l.Fatalf("s3fence %s: exit %d\n%s", line, code, &errs)
 			}
 			return out.String()
 		}
@@ -40,11 +40,11 @@ func TestStatusPrefersItsURLToTheVariable(t *testing.T) {
 			{"shared", "s3://data", false},
 			{"", "s3://data/a/", false},
 		} {
-			want := run("", "status -q "+tt.url)
+			want := run("", "status "+tt.url)
 			if !tt.unrelated && tt.scope != "" {
-				want = run("", "status -q --scope "+tt.scope+" "+tt.url)
+				want = run("", "status --scope "+tt.scope+" "+tt.url)
 			}
-			if said := run(tt.scope, "status -q "+tt.url); said != want {
+			if said := run(tt.scope, "status "+tt.url); said != want {
 				l.Errorf("%+v:\n%s\nwant:\n%s", tt, said, want)
 			}
 		}

@@ -108,6 +108,74 @@ func TestResultOfATerminatedRun(t *testing.T) {
 	})
 }
 
+func TestResultOfAJobThatExitsWithZeroAtASignal(t *testing.T) {
+	t.Parallel()
+	onEachCounter(t, func(u resultsUser) {
+		for _, c := range []struct {
+			signal syscall.Signal
+			result string
+			alert  int
+		}{
+			{syscall.SIGTERM, "2: failed at ", 1},
+			{syscall.SIGHUP, "3: succeeded at ", 0}, // a request to reload
+			{syscall.SIGINT, "4: failed at ", 1},
+		} {
+			job := u.begin(u.t, "run", u.scope, "--", "sh", "-c", `trap "exit 0" TERM HUP INT; echo begun; read line; exit 1`)
+			job.line("begun")
+			job.send(c.signal)
+			job.end(0)
+			u.run(u.t, c.alert, "last run   "+c.result, alertOf(u.scope)...)
+		}
+	})
+}
+
+func TestSignalAfterTheJobKeepsItsSuccess(t *testing.T) {
+	t.Parallel()
+	var ending atomic.Pointer[running]
+	u := aNewUser(t).behind(t, func(r *http.Request) bool {
+		if r.URL.Query().Has("list-type") { // the bypass check
+			if job := ending.Swap(nil); job != nil {
+				job.send(syscall.SIGTERM)
+				<-r.Context().Done()
+				return true
+			}
+		}
+		return false
+	})
+	proven.At(t, u.minio, u.bucket, u.env["AWS_ENDPOINT_URL"])
+	url := u.url + "out/"
+	job := u.begin(t, "run", url, "--", "sh", "-c", "echo begun; read line")
+	job.line("begun")
+	ending.Store(job)
+	io.WriteString(job.in, "\n")
+	job.end(0)
+	if ending.Load() != nil {
+		t.Fatal("the run got no signal")
+	}
+	u.run(t, 0, "last run   1: succeeded", alertOf(url)...)
+}
+
+func TestAlertForAKilledRun(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	dir := t.TempDir()
+	env := []string{"S3FENCE_LOCAL=" + dir}
+	says(t, env, 0, "init", "--scope", "named", "--exclusive", "s3://demo/named/") // its lease has no dates, as in a table
+	for scope, name := range map[string]string{"named": "named", onCallURL: scopename.Of(onCallURL)} {
+		says(t, env, 0, "run", "--scope", scope, "--", "true")
+		job := begin(t, nil, env, "run", "--scope", scope, "--ttl", "1h", "--", "sh", "-c", "echo begun; "+whileRunLives)
+		job.line("begun")
+		job.send(syscall.SIGKILL)
+		job.end(-1)
+		says(t, env, 0, alertOf(scope)...)
+		ageLease(t, dir, name)
+		said := says(t, env, 1, alertOf(scope)...)
+		if !strings.Contains(said, "the owner's heartbeat has stopped") || !strings.Contains(said, "has not ended, but its heartbeat has stopped") {
+			t.Errorf("%s:\n%s", scope, said)
+		}
+	}
+}
+
 func TestResultAfterLeaseBreak(t *testing.T) {
 	t.Parallel()
 	onEachCounter(t, func(u resultsUser) {

@@ -33,6 +33,11 @@ func (in *inspection) noteUnconverted(st *ScopeStatus) {
 	}
 }
 
+// OnlyAtIssuer reports whether the scope is unconverted, and nothing of it was found but an intact counter.
+func (st *ScopeStatus) OnlyAtIssuer() bool {
+	return st.Unconverted() && len(st.Problems) == 0 && !engine.IsLeft(st.Fence.Claim)
+}
+
 // onlyUnconverted reports whether the scope has no other problem than that it is unconverted.
 func (st *ScopeStatus) onlyUnconverted() bool {
 	return len(st.Problems) == 1 && errors.Is(st.Problems[0], engine.ErrUnconverted)

@@ -21,9 +21,9 @@ import (
 type StatusOptions struct {
 	// URL is a location in the bucket whose root holds the fences. Status compares the
 	// [engine.Guard.Traces] under URL with the fences. If URL is a prefix other than the root, Status omits
-	// the scopes that are known to own nothing that overlaps it. It always omits the scopes of other buckets, and the
-	// intact unconverted scopes that have neither a selected fence nor a trace under URL. It may omit
-	// a scope of which only a table has a record, if another scope was found under URL.
+	// the scopes that are known to own nothing that overlaps it. It then also omits the intact unconverted
+	// scopes that have no trace there. It always omits the scopes of other buckets, and foreign scopes if it can read the traces.
+	// It may omit a scope of which only a table has a record, if another scope was found under URL.
 	// Default: the fences are read from the roots that the scopes' counters record or their URLs name.
 	URL string
 	// Scope selects one scope, which needs no permission to list. Default: all scopes that have a fence
@@ -46,6 +46,8 @@ type ScopeStatus struct {
 	Fence engine.ScopeState
 	// Lease is zero if the scope was never leased.
 	Lease issuer.LeaseRecord
+	// HeartbeatStopped reports whether the lease was [Stopped] when it was read, or had been released for that reason.
+	HeartbeatStopped bool
 	// History has the most recent owners that claimed the scope, and the results of its runs.
 	engine.History
 	// Problems lists anything that blocks the scope's writers or would admit a second owner, and any read
@@ -54,6 +56,8 @@ type ScopeStatus struct {
 	// Foreign reports that the scope has no fence under the root, and that the caller may not read the
 	// rest of its state. This does not count as a problem, since several teams may share an issuer.
 	Foreign bool
+
+	inside string // a URL that may be in the scope
 }
 
 // ForWorkers reports whether the scope's fence, or else its counter, shows that it is shared.
@@ -65,12 +69,14 @@ func (st *ScopeStatus) ForWorkers() bool {
 	return st.Counter != nil && (st.Counter.Shared || (ofURL && st.Counter.Home == ""))
 }
 
-// URL returns a URL that selects the scope. If none is known, it returns the scope's name. near is a URL that may be in the scope.
-func (st *ScopeStatus) URL(near string) string {
-	if f := st.Fence.Exclusive; f != nil && len(f.Owns) > 0 {
-		return f.Owns[0]
+// URL returns a URL that selects the scope without a root. If none is known, it returns the scope's name.
+func (st *ScopeStatus) URL() string {
+	if f := st.Fence.Exclusive; f != nil {
+		if i := slices.IndexFunc(f.Owns, func(owned string) bool { return scopename.Top(owned) == f.Home() }); i >= 0 {
+			return f.Owns[i]
+		}
 	}
-	url, _ := scopename.URL(st.Scope, near)
+	url, _ := scopename.URL(st.Scope, st.inside)
 	return cmp.Or(url, st.Scope)
 }
 
@@ -415,6 +421,10 @@ func (in *inspection) at(ctx context.Context, url string) (home, error) {
 // of a scope that has neither fence nor counter shows that both were lost.
 func (in *inspection) inspect(ctx context.Context, scope string, expected bool) (st ScopeStatus, missing bool) {
 	st.Scope = scope
+	st.inside = in.URL
+	if t := in.traces[scope].highest; t != nil {
+		st.inside = t.URL
+	}
 	root := in.rootURL()
 	bucket, ofURL := scopename.Bucket(scope)
 	if ofURL {
@@ -616,6 +626,7 @@ func (s Admin) readCounter(ctx context.Context, st *ScopeStatus, used *engine.Re
 			"the conversion was interrupted, or the counter is from before it", engine.CureReconcile))
 	}
 	st.Lease, err = s.Issuer.Lease(ctx, st.Scope)
+	st.HeartbeatStopped = Stopped(st.Lease) || st.Lease.Abandoned // any lease seems stopped if the caller checks it much later
 	return false, err
 }
 

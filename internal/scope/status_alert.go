@@ -90,7 +90,8 @@ func (a *Alert) Check(st ScopeStatus) error {
 	}
 	run := st.LastResult()
 	unfinished := len(st.Runs) > 0 && st.Runs[0].Outcome == engine.RunUnfinished
-	dead := unfinished && Stopped(st.Lease) && st.Lease.Token.Number() >= st.Runs[0].Owner.Number
+	// A run need not have a lease, so an earlier owner's says nothing about it.
+	dead := unfinished && st.HeartbeatStopped && st.Lease.Token.Number() >= st.Runs[0].Owner.Number
 	if dead || (unfinished && st.Runs[0].Owner.Start.Before(cutOff)) {
 		run = &st.Runs[0]
 	}

@@ -12,13 +12,13 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// unrelated reports whether st is an unconverted or a foreign scope that has no object in the sample of the selected URL. The URL of
-// the bucket or of the root also selects the scopes that have a fence there. An unconverted scope may have written anywhere, so one that is known to be broken is never unrelated.
+// unrelated reports whether st has no object in the sample of the selected URL, and is foreign, or is unconverted while a prefix is
+// selected. An unconverted scope may have written anywhere, so one that is known to be broken is never unrelated.
 func (in *inspection) unrelated(st ScopeStatus) bool {
 	if _, ofURL := scopename.Bucket(st.Scope); ofURL || st.Fence.Exclusive != nil || !in.sampled {
 		return false
 	}
-	if (in.selectsAll() && st.Fence.Issuer != engine.IssuerID{}) || in.traces[st.Scope].highest != nil {
+	if (in.selectsAll() && !st.Foreign) || in.traces[st.Scope].highest != nil {
 		return false
 	}
 	return len(st.Problems) == 0 || st.onlyUnconverted() || (st.Fence.Issuer != engine.IssuerID{} && onlyDenials(st.Problems))

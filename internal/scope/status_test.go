@@ -1,7 +1,9 @@
 package scope_test
 
 import (
+	"context"
 	"fmt"
+	"iter"
 	"strings"
 	"testing"
 
@@ -93,6 +95,16 @@ func TestStatusOfManyScopes(t *testing.T) {
 	})
 }
 
+// listsOnlyState is a bucket of which only s3fence's own objects may be listed.
+type listsOnlyState struct{ engine.Store }
+
+func (s listsOnlyState) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	if !engine.IsOwn(o.Prefix) {
+		return noList{}.List(ctx, o)
+	}
+	return s.Store.List(ctx, o)
+}
+
 func TestStatusIsNotAboutAnotherTeam(t *testing.T) {
 	inFixture(t, func(f *fixture) {
 		f.exclusive("ours", "s3://data/")
@@ -106,12 +118,20 @@ func TestStatusIsNotAboutAnotherTeam(t *testing.T) {
 				return nil
 			}}
 		}
-		if all := f.shows(inData, "ours", "theirs"); all[0].Foreign || !all[1].Foreign {
+		if all := f.shows(inData, "ours"); all[0].Foreign {
 			t.Errorf("%+v", all)
 		}
 		f.shows(scope.StatusOptions{URL: "s3://data", Scope: "theirs"}, "theirs access-denied")
 		denied = "s3://"
-		f.shows(inData, "ours access-denied", "theirs")
+		f.shows(inData, "ours access-denied")
+
+		// Without a sample of the objects, nothing shows that the scope has not written here.
+		denied = "s3://other/"
+		deny := f.wrap
+		f.wrap = func(s engine.Store) engine.Store { return listsOnlyState{deny(s)} }
+		if all := f.shows(inData, "ours", "theirs"); all[0].Foreign || !all[1].Foreign {
+			t.Errorf("%+v", all)
+		}
 	})
 }
 

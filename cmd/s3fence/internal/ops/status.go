@@ -70,8 +70,8 @@ then exits with code 1 if no run under URL has succeeded within that time. It al
 if any scope's newest run failed or was replaced. A run that has not ended fails the alert
 if it began before that time, or if its heartbeat has stopped. While a run is in progress,
 the one before it counts. Unknown results and scopes that were left don't count. Times are
-the store's, but a heartbeat is compared with this machine's clock. With -q, status prints
-only problems.
+the store's, but a heartbeat is compared with this machine's clock. With -q and without
+--json, status prints only problems.
 
 Problems include a damaged fence (the object that records the highest claimed
 token), a counter that is missing, restored or behind the fence, a scope that must be
@@ -90,11 +90,13 @@ With --scope, it needs no list permission, prints all known owners instead of th
 three, and always prints the fence's key. Listing a DynamoDB table reads all of its items,
 so for the URL of a job, status asks the table only for the scopes that the bucket names.
 
-Status omits each scope that has neither its fence, nor a prefix, nor one of those objects
-in the bucket of URL. If URL is a prefix other than the root, it also omits those that own
-nothing above or under it. If a scope has no fence under this root and your role may not
-read it, status assumes that it belongs to another team. Idle scopes and scopes that were ended with leave come last. If there are
-more than 20 of either kind, status prints only their count unless you pass --json.`,
+Status omits each scope that has neither its fence nor a prefix in the bucket of URL. If
+URL is a prefix other than the root, it also omits those that own nothing above or under
+it. It always shows an unconverted scope that wrote one of the objects it compares. If a
+scope has no fence under this root and your role may not read it, status assumes that it
+belongs to another team. Idle scopes and scopes that were ended with leave come last. If
+there are more than 20 of either kind, status prints only their count unless you pass
+--json.`,
 		Example: `  # 1. show all scopes
   s3fence status s3://bucket
 
@@ -171,6 +173,7 @@ func runStatus(ctx context.Context, op *Operator, args []string, alert *scope.Al
 		alert.URL = o.URL
 	}
 	var complete int64 // scopes that need no table
+	var unplaced int64 // unconverted scopes that seem to belong to other buckets
 	var alarms []alarm // they come last, so that no other output buries them
 	for st, err := range s.Status(ctx, o) {
 		switch {
@@ -182,6 +185,12 @@ func runStatus(ctx context.Context, op *Operator, args []string, alert *scope.Al
 			j.problem(op, err)
 			continue
 		}
+		if root != "" && st.OnlyAtIssuer() {
+			unplaced++
+			j.Note = report.Count(unplaced, "unconverted scope") + " not shown, for lack of a fence or a sampled object here: " +
+				"run status without a URL or a root to see all scopes of the issuer"
+			continue
+		}
 		if _, ofURL := scope.Bucket(st.Scope); ofURL || st.Fence.Issuer.Numbered() || st.Counter != nil {
 			complete++
 		}
@@ -189,11 +198,11 @@ func runStatus(ctx context.Context, op *Operator, args []string, alert *scope.Al
 			return op.statusOfURL(ctx, args[0], alert)
 		}
 		if alert != nil {
-			alarms = append(alarms, alarm{st.URL(o.URL), alert.Check(st)})
+			alarms = append(alarms, alarm{st.URL(), alert.Check(st)})
 		}
 		j.Scopes++
 		j.found += int64(len(st.Problems))
-		line := report.NewScope(st, func(err error) report.Problem { return newProblem(st.URL(o.URL), err) })
+		line := report.NewScope(st, func(err error) report.Problem { return newProblem(st.URL(), err) })
 		if st.Counter != nil {
 			line.IssuerURL = st.IssuerName
 			j.addPlace(line.IssuerURL)

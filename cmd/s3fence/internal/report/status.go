@@ -71,7 +71,7 @@ type lease struct {
 type Problem struct {
 	Reason string `json:"reason"`
 	Error  string `json:"error"`
-	// URL is a value for --scope: that of the problem's scope, or else the URL that was selected, if any.
+	// URL is a value for --scope that selects the problem's scope. A problem of no particular scope has the selected URL, if any.
 	URL string `json:"url,omitempty"`
 }
 
