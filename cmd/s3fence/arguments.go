@@ -134,13 +134,13 @@ func (a *app) parseRunURLs() error {
 			return urlIsScope(first)
 		}
 	}
-	for atURL() && slices.Contains(flags.Args(), "--") {
-		a.scopes.Further = append(a.scopes.Further, flags.Arg(0))
+	for atURL() {
+		a.scopes.Further = append(a.scopes.Further, usage.Trim(flags.Arg(0)))
 		if err := a.parseAfterURL(flags.Arg(0), flags.Args()[1:]); err != nil {
 			return err
 		}
 	}
-	if given.Value != first {
+	if given.Value != usage.Trim(first) {
 		return urlIsScope(first)
 	}
 	return a.proc.Cmd.ValidateArgs(flags.Args())

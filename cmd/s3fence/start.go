@@ -83,14 +83,16 @@ func (a *app) resolveScope(ctx context.Context) (err error) {
 	if err := a.checkBeforeOpening(); err != nil {
 		return err
 	}
-	a.scopes.Choice, err = a.scopes.Choice.Resolve(ctx, func(ctx context.Context, q owner.Query) (*owner.Scope, error) {
+	var failed string // the one of a run's URLs that the hints are about
+	a.scopes.Choice, err = a.scopes.Choice.Resolve(ctx, func(ctx context.Context, q owner.Query) (s *owner.Scope, err error) {
 		a.proc.Cmd.StartEarly(ctx)
-		s, err := a.scopes.FindWithFurther(ctx, q)
+		s, failed, err = a.scopes.FindWithFurther(ctx, q)
 		if a.proc.Cmd.Host != nil {
 			err = a.proc.Cmd.Host.StartError(err)
 		}
 		return s, err
 	})
+	a.scopes.Choice.Scope = cmp.Or(failed, a.scopes.Choice.Scope)
 	return err
 }
 

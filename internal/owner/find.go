@@ -88,6 +88,8 @@ type Query struct {
 	HasToken bool
 	// DryRun is the DryRun field of [Options.Claim].
 	DryRun bool
+
+	guard *engine.Guard // of the URL's bucket, if several queries share one
 }
 
 // Of returns the scope of tok, for a program that was given that token. near is as in [Query]. Only the token of a named,

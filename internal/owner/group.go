@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -22,11 +23,10 @@ import (
 type Group struct {
 	// Members are in the order in which their scopes were given.
 	Members []*Member
-	// Failed is the scope that the group's error is about, or nil.
-	Failed *Scope
 
-	ctx context.Context
-	mu  sync.Mutex // guards Failed during a concurrent step
+	ctx        context.Context
+	failed     atomic.Pointer[Scope]
+	confirming errgroup.Group
 }
 
 // A Member is one scope of a [Group]. Its fields are set as the group gets that far.
@@ -43,8 +43,8 @@ type Member struct {
 	opts Options
 }
 
-// NewGroup returns a group that holds nothing yet. A scope that is given twice counts once. If there are several, each
-// must have been found by its URL.
+// NewGroup returns a group that holds nothing yet. A scope that is given twice counts once. If there are several, they
+// must come from [FindEach], and have neither a token nor a number.
 func NewGroup(scopes ...*Scope) *Group {
 	g := &Group{ctx: context.Background()}
 	for _, s := range scopes {
@@ -92,7 +92,7 @@ func (g *Group) Take(ctx context.Context, o GroupOptions) error {
 	for i, m := range members {
 		if l := m.opts.Lease; l != nil {
 			if i > 0 && l.Wait > 0 {
-				l.Wait = max(l.Wait-time.Since(begun), 0)
+				l.Wait = max(l.Wait-time.Since(begun).Truncate(time.Second), 0)
 			}
 			l.OnLapse = lapses.of(m)
 			l.whileWaiting = func(ctx context.Context) { watchLeases(ctx, members[i+1:]) }
@@ -106,16 +106,33 @@ func (g *Group) Take(ctx context.Context, o GroupOptions) error {
 
 // take gets the token of one member. It stops waiting if the group loses a lease that it has already.
 func (g *Group) take(ctx context.Context, m *Member, o GroupOptions) (err error) {
+	err = g.whileOwning(ctx, func(ctx context.Context) (err error) {
+		if m.Owner, err = o.Take(ctx, m.Scope, m.Guard, m.opts); err != nil {
+			g.failed.Store(m.Scope)
+		}
+		return err
+	})
+	if err == nil {
+		g.ctx = eitherOf(m.Owner.Context(), g.ctx)
+	}
+	return err
+}
+
+// whileOwning calls step, and cancels it if the group loses a scope. The error is then that loss.
+func (g *Group) whileOwning(ctx context.Context, step func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(g.ctx, cancel)()
-	m.Owner, err = o.Take(ctx, m.Scope, m.Guard, m.opts)
-	if err != nil {
-		g.Failed = m.Scope
-		return cmp.Or(context.Cause(g.ctx), err)
+	err := step(ctx)
+	if loss := context.Cause(g.ctx); loss != nil && errors.Is(err, context.Canceled) {
+		for _, m := range g.Members {
+			if m.Owner != nil && errors.Is(context.Cause(m.Owner.Context()), loss) {
+				g.failed.Store(m.Scope)
+			}
+		}
+		return loss
 	}
-	g.ctx = eitherOf(m.Owner.Context(), g.ctx)
-	return nil
+	return err
 }
 
 // eitherOf returns a context that ends when a or b does, with the same cause.
@@ -131,6 +148,8 @@ func eitherOf(a, b context.Context) context.Context {
 // watchLeases reads the leases that a group has yet to take. The time for which this process has seen a lease unchanged counts
 // towards its TTL, so the waits for the leases of a crashed group overlap.
 func watchLeases(ctx context.Context, members []*Member) {
+	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
+	defer cancel()
 	var reads sync.WaitGroup
 	defer reads.Wait()
 	for _, m := range members {
@@ -139,8 +158,9 @@ func watchLeases(ctx context.Context, members []*Member) {
 			if err != nil { // taking the lease reports it
 				return
 			}
-			if r := peekLease(ctx, leases, m.Scope.Name); r != nil {
-				r.Expiry()
+			r := peekLease(ctx, leases, m.Scope.Name)
+			if m.Scope.seen.lease = r; r != nil {
+				r.Expiry() // notes the sighting
 			}
 		})
 	}
@@ -180,26 +200,38 @@ func (g *Group) ReadPrefixes(ctx context.Context) error {
 }
 
 // Claim claims the scopes concurrently, so that their request-expiry waits overlap. next is as for [Owner.Session].
+//
+// It then begins to read the fences of several scopes again. The job must not start unless [Group.Confirmed] succeeds.
 func (g *Group) Claim(ctx context.Context, next func(context.Context) (int64, error)) error {
-	err := g.each(ctx, func(ctx context.Context, m *Member) (err error) {
-		m.Session, err = m.Owner.Session(ctx, m.Guard, next)
-		return err
+	err := g.whileOwning(ctx, func(ctx context.Context) error {
+		return g.each(ctx, func(ctx context.Context, m *Member) (err error) {
+			m.Session, err = m.Owner.Session(ctx, m.Guard, next)
+			return err
+		})
 	})
-	if err != nil || !g.Several() {
-		return err
+	if err == nil && g.Several() {
+		g.confirming.Go(func() error { return g.each(ctx, confirm) })
 	}
-	return g.each(ctx, func(ctx context.Context, m *Member) error {
-		tok := m.Owner.Token
-		f, err := m.Guard.ExclusiveScope(ctx, tok.Home(), tok.Scope())
-		if err == nil && (f == nil || f.Issuer != tok.Issuer() || f.Number != tok.Number()) {
-			err = fmt.Errorf("%w: %s has got a newer owner before the job could start", engine.ErrReplaced, m.Scope.URL)
-		}
-		return err
-	})
+	return err
+}
+
+// Confirmed waits for the reads that [Group.Claim] has begun. It returns [engine.ErrReplaced] if a scope has a newer owner.
+func (g *Group) Confirmed() error { return g.confirming.Wait() }
+
+func confirm(ctx context.Context, m *Member) error {
+	tok := m.Owner.Token
+	f, err := m.Guard.ExclusiveScope(ctx, tok.Home(), tok.Scope())
+	if err == nil && (f == nil || f.Issuer != tok.Issuer() || f.Number != tok.Number()) {
+		err = fmt.Errorf("%w: %s got a newer owner before the job could start", engine.ErrReplaced, m.Scope.URL)
+	}
+	return err
 }
 
 // Context ends when that of any member's [Owner] does.
 func (g *Group) Context() context.Context { return g.ctx }
+
+// Failed returns the scope that the group's last error is about, or nil.
+func (g *Group) Failed() *Scope { return g.failed.Load() }
 
 // Tokens returns the members' tokens.
 func (g *Group) Tokens() (tokens []engine.Token) {
@@ -237,19 +269,22 @@ func (g *Group) inOrder() []*Member {
 // each calls step for all members concurrently. The first error cancels the other calls.
 func (g *Group) each(ctx context.Context, step func(context.Context, *Member) error) error {
 	steps, ctx := errgroup.WithContext(ctx)
-	var first error
 	for _, m := range g.Members {
 		steps.Go(func() error {
-			err := step(ctx, m)
-			g.mu.Lock()
-			defer g.mu.Unlock()
-			if err != nil && first == nil {
-				first = err
-				g.Failed = m.Scope
+			if err := step(ctx, m); err != nil {
+				return memberError{err, m}
 			}
-			return err
+			return nil
 		})
 	}
-	_ = steps.Wait() // first is the error that goes with Failed
-	return first
+	if first, failed := errors.AsType[memberError](steps.Wait()); failed {
+		g.failed.Store(first.member.Scope)
+		return first.error
+	}
+	return nil
+}
+
+type memberError struct {
+	error
+	member *Member
 }

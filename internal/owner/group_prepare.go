@@ -6,25 +6,19 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 
-	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
-// openGuards gives each member its Guard. A gateway has one Guard for a bucket, and so one root.
+// openGuards gives each member its Guard. A gateway has one Guard for a bucket.
 func (g *Group) openGuards(ctx context.Context) (err error) {
 	for i, m := range g.Members {
 		if m.Bucket, _, err = m.Scope.Site.RootOf(""); err != nil {
 			return err
 		}
 		if j := slices.IndexFunc(g.Members[:i], func(other *Member) bool { return other.Bucket == m.Bucket }); j >= 0 {
-			other := g.Members[j]
-			if other.Scope.Site.Home != m.Scope.Site.Home {
-				return usage.Errorf("%s and %s have different roots in one bucket, so one run can't own both: nest a run of one inside a run of the other", other.Scope.URL, m.Scope.URL)
-			}
-			m.Guard = other.Guard
+			m.Guard = g.Members[j].Guard
 		} else if m.Guard, err = m.Scope.RootGuard(ctx); err != nil {
 			return err
 		}
@@ -35,13 +29,6 @@ func (g *Group) openGuards(ctx context.Context) (err error) {
 // prepare checks several scopes, and then creates those that are new. The leases are taken one after the other, so it
 // concurrently makes every request that need not wait for them.
 func (g *Group) prepare(ctx context.Context) error {
-	for i, m := range g.Members {
-		for _, other := range g.Members[:i] {
-			if scopename.Overlap(other.Scope.URL, m.Scope.URL) {
-				return usage.Errorf("%s and %s overlap: leave out one of them", other.Scope.URL, m.Scope.URL)
-			}
-		}
-	}
 	if err := g.each(ctx, func(ctx context.Context, m *Member) error { return m.check(ctx) }); err != nil {
 		return err
 	}
@@ -49,9 +36,9 @@ func (g *Group) prepare(ctx context.Context) error {
 		return err
 	}
 
-	storeTests := make(map[string]*sync.Mutex) // by bucket
+	storeTests := make(map[string]chan struct{}) // by bucket
 	for _, m := range g.Members {
-		storeTests[m.Bucket] = cmp.Or(storeTests[m.Bucket], new(sync.Mutex))
+		storeTests[m.Bucket] = cmp.Or(storeTests[m.Bucket], make(chan struct{}, 1))
 		m.Scope.prefix.storeTest = storeTests[m.Bucket]
 	}
 	return g.each(ctx, func(ctx context.Context, m *Member) error {
@@ -70,8 +57,8 @@ func (m *Member) unowned() *Owner { return &Owner{Guard: m.Guard, scope: m.Scope
 // check refuses a scope that can't be one of several. It changes nothing.
 func (m *Member) check(ctx context.Context) error {
 	s := m.Scope
-	if !s.Token.IsZero() || s.Numbered() || (s.seen.fence != nil && s.seen.fence.Issuer.Numbered()) {
-		return usage.Errorf("a run of several URLs takes a new token from each scope's counter, but %s is numbered or has a token already: give it a run of its own", s.URL)
+	if s.seen.fence != nil && s.seen.fence.Issuer.Numbered() {
+		return usage.Errorf("a run of several URLs takes a new token from each scope's counter, but %s is numbered: give it a run of its own", s.URL)
 	}
 	if err := s.CheckOwnable(ctx, m.Guard); err != nil {
 		return err

@@ -101,12 +101,18 @@ func (runs Runs) URLs() (urls []string) {
 	return urls
 }
 
-// Owning returns the run whose scope owns the object or the prefix at url. It is zero if there is none.
-func (runs Runs) Owning(url string) Run {
-	for _, run := range runs.All() {
-		if run.Place != nil && owned.Covers(run.Place.Owns, url) {
-			return runs.Of(run.Token.Scope())
+// Owning returns the token with which a program writes to the object or the prefix at url, if its innermost run has the token
+// inner. It is that of another run in the same store if only that run's scope owns url.
+func (runs Runs) Owning(inner engine.Token, url string) engine.Token {
+	all := runs.All()
+	i := slices.IndexFunc(all, func(run Run) bool { return run.Token == inner })
+	if i < 0 || all[i].Place == nil || owned.Covers(all[i].Place.Owns, url) {
+		return inner
+	}
+	for _, run := range all {
+		if p := run.Place; p != nil && p.Store == all[i].Place.Store && owned.Covers(p.Owns, url) {
+			return run.Token
 		}
 	}
-	return Run{}
+	return inner
 }

@@ -29,9 +29,10 @@ type prefix struct {
 	// tried is the place whose listing Find has tried, if any, and listingErr is the result.
 	tried      Place
 	listingErr error
-	// prepared is set if a [Group] has created the scope and tested its store. storeTest is then held during that test.
+	// prepared is set if a [Group] has created the scope and tested its store. storeTest is the lock for that test,
+	// which the group's scopes in one bucket share. A mutex would keep testing/synctest from advancing.
 	prepared  bool
-	storeTest *sync.Mutex
+	storeTest chan struct{}
 }
 
 // findURL finds the scope that owns a prefix, or the one that its first use would create.
@@ -48,9 +49,11 @@ func findURL(ctx context.Context, at site.Site, q Query) (_ *Scope, err error) {
 	bucket, key, _ := s3text.ParseURL(q.Name) // it was just checked
 	s.prefix.bucket = bucket
 	s.prefix.likeFile = s3text.MediaType(key) != ""
-	g, err := s.prefix.configured.Guard(ctx, s.prefix.bucket)
-	if err != nil {
-		return nil, err
+	g := q.guard
+	if g == nil {
+		if g, err = s.prefix.configured.Guard(ctx, s.prefix.bucket); err != nil {
+			return nil, err
+		}
 	}
 	var ahead sync.WaitGroup
 	defer ahead.Wait()
@@ -240,8 +243,8 @@ func (s *Scope) notFolder() error {
 // errProven on success.
 func (s *Scope) testStore(ctx context.Context) error {
 	if test := s.prefix.storeTest; test != nil {
-		test.Lock()
-		defer test.Unlock()
+		test <- struct{}{}
+		defer func() { <-test }()
 	}
 	at := s.prefix.configured
 	url := "s3://" + s.prefix.bucket

@@ -50,8 +50,8 @@ func (s Site) Issuer(ctx context.Context) (iss issuer.ExclusiveIssuer, err error
 	case p != nil:
 		return s.pointedTo(ctx, p)
 	}
-	s.opening.Lock()
-	defer s.opening.Unlock()
+	s.opening <- struct{}{}
+	defer func() { <-s.opening }()
 	if iss = s.issuers[s.Counters]; iss != nil {
 		return iss, nil
 	}
@@ -78,8 +78,8 @@ func (s Site) OpenedTable() dynamo.Table {
 	if iss, ok := s.followed.Load(s.followedKey(s.KnownPointer())); ok {
 		return dynamo.Of(iss)
 	}
-	s.opening.Lock()
-	defer s.opening.Unlock()
+	s.opening <- struct{}{}
+	defer func() { <-s.opening }()
 	return dynamo.Of(s.issuers[s.Counters])
 }
 

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/resolve"
 	"github.com/s3fence/s3fence/internal/dirsync"
@@ -83,6 +81,7 @@ func (sc *Scopes) Blame(s *owner.Scope) {
 	if slices.Contains(sc.further, s) {
 		sc.Current = s
 		sc.Choice.Scope = s.Name
+		sc.resolved = []*owner.Scope{s}
 	}
 }
 
@@ -175,27 +174,26 @@ func (sc *Scopes) FindURL(ctx context.Context, q owner.Query) (*owner.Scope, err
 	return s, nil
 }
 
-// FindWithFurther is [Scopes.FindURL], and concurrently finds the scopes of the Further URLs.
-func (sc *Scopes) FindWithFurther(ctx context.Context, q owner.Query) (*owner.Scope, error) {
-	further := make([]*owner.Scope, len(sc.Further))
-	var finding errgroup.Group
-	for i, url := range sc.Further {
-		q := sc.Choice.Query(url)
-		finding.Go(func() (err error) {
-			further[i], err = owner.Find(ctx, sc.stores.Site, q)
-			return err
-		})
+// FindWithFurther is [Scopes.FindURL], and concurrently finds the scopes of the Further URLs. failed is as for [owner.FindEach].
+func (sc *Scopes) FindWithFurther(ctx context.Context, q owner.Query) (_ *owner.Scope, failed string, err error) {
+	if len(sc.Further) == 0 {
+		s, err := sc.FindURL(ctx, q)
+		return s, "", err
 	}
-	s, err := sc.FindURL(ctx, q)
-	if err = cmp.Or(err, finding.Wait()); err != nil {
-		return nil, err
+	queries := []owner.Query{q}
+	for _, url := range sc.Further {
+		queries = append(queries, sc.Choice.Query(url))
 	}
-	for _, other := range further {
-		sc.resolved = append(sc.resolved, other)
-		sc.out.URLs = append(sc.out.URLs, other.URL)
+	found, failed, err := owner.FindEach(ctx, sc.stores.Site, queries)
+	if err != nil {
+		return nil, failed, err
 	}
-	sc.further = further
-	return s, nil
+	for _, s := range found {
+		sc.resolved = append(sc.resolved, s)
+		sc.out.URLs = append(sc.out.URLs, s.URL)
+	}
+	sc.further = found[1:]
+	return found[0], "", nil
 }
 
 // FurtherScopes returns the scopes of the Further URLs.

@@ -147,16 +147,24 @@ func (cmd Command) ForOutside(err error, s *owner.Scope, owns []string, url stri
 	if c.Kind == engine.CureCorrectKey {
 		return cmd.For(err)
 	}
-	if c.Kind == meantScope && cmd.mayAddURL(url) {
-		c = addURL(url)
+	if cmd.mayJoin(c) {
+		return []string{fact + cmd.Hint(addURL(c.Scope)), cmd.Hint(c)}
 	}
 	return []string{fact + cmd.Hint(c)}
 }
 
-// mayAddURL reports whether the command is a run of URLs, or is inside one, that could also own the prefix of the object at url.
+// mayJoin reports whether c names another scope by a URL that the command's run could own too.
+func (cmd Command) mayJoin(c engine.Cure) bool {
+	return c.Kind == meantScope && c.Root == "" && s3text.IsURL(c.Scope) && cmd.mayAddURL(c.Scope)
+}
+
+// mayAddURL reports whether the command is a run of URLs, or is inside one, that could also own the prefix at url. url may be empty.
 func (cmd Command) mayAddURL(url string) bool {
 	s := cmd.Found
-	if s == nil || s.Numbered() || s.Token.Issuer().Numbered() || s.ForWorkers() || ownableFolder(url) == "" {
+	contains := func(other string) bool {
+		return other != url && strings.HasSuffix(other, "/") && strings.HasPrefix(other, url)
+	}
+	if url == "" || s == nil || s.Numbered() || s.Token.Issuer().Numbered() || s.ForWorkers() || slices.ContainsFunc(cmd.URLs, contains) {
 		return false
 	}
 	if cmd.Traits.Hosts == traits.Child {
@@ -166,7 +174,7 @@ func (cmd Command) mayAddURL(url string) bool {
 	return ofURL && cmd.InRun && !s.Token.IsZero()
 }
 
-// addURL returns the fix for a job's write to the object at url, which none of its run's scopes owns.
+// addURL returns the fix for a job's write under url, which none of its run's scopes owns.
 func addURL(url string) engine.Cure {
-	return engine.Fix("if the job must write there too, add a URL such as " + s3text.ShellWord(ownableFolder(url)) + " to its run: s3fence run URL URL -- CMD")
+	return engine.Fix("if the job must write there too, add a URL such as " + s3text.ShellWord(url) + " to its run, before the --")
 }

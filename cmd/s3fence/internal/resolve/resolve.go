@@ -208,10 +208,11 @@ func (c *Choice) chooseToken(ctx context.Context) error {
 // otherwise use the token of a run that does not.
 func (c *Choice) followDestination() {
 	in := c.in
-	if c.Source != Environment || in.Traits.Destination == nil || in.Runs[in.Token.Value] == nil {
+	inner, err := engine.ParseToken(in.Token.Value)
+	if err != nil || c.Source != Environment || in.Traits.Destination == nil {
 		return
 	}
-	if tok := in.Runs.Owning(in.Traits.Destination(in.Args)).Token; !tok.IsZero() && tok.String() != in.Token.Value {
+	if tok := in.Runs.Owning(inner, in.Traits.Destination(in.Args)); tok != inner {
 		c.Scope = tok.Scope()
 		c.pinned = true
 	}
