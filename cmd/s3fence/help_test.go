@@ -95,7 +95,7 @@ func TestHelpListsEverydayFlagsFirst(t *testing.T) {
 			}
 		}
 	}
-	if help := outputOf(t, "help", "run"); !strings.Contains(help, "\n  s3fence run URL [FLAGS] -- CMD ARG...\n") {
+	if help := outputOf(t, "help", "run"); !strings.Contains(help, "\n  s3fence run URL... [FLAGS] -- CMD ARG...\n") {
 		t.Errorf("the usage of run does not end with its command:\n%s", help)
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net/http"
@@ -34,6 +35,7 @@ type tableJob struct {
 	via          bubble.Client
 	stdout       io.Writer
 	env          map[string]string
+	store        *s3.Client // nil for a client with the endpoint of minio
 }
 
 // run returns the command's exit code.
@@ -42,7 +44,9 @@ func (j tableJob) run(args ...string) int {
 	a.adapt = func(s *site.Site) {
 		store := s3.New(serverstest.S3Client(j.minio).Options(), func(o *s3.Options) { o.HTTPClient = j.via })
 		table := dynamodb.New(serverstest.DynamoDBClient(j.table).Options(), func(o *dynamodb.Options) { o.HTTPClient = j.via })
-		s.Bucket = func(_ context.Context, name string) (site.Bucket, error) { return site.Remote(store, name, nil) }
+		s.Bucket = func(_ context.Context, name string) (site.Bucket, error) {
+			return site.Remote(cmp.Or(j.store, store), name, nil)
+		}
 		s.DynamoDB = func(context.Context, string) (*dynamodb.Client, error) { return table, nil }
 		s.Table = func(ctx context.Context) (issuer.ExclusiveIssuer, error) {
 			return issuer.OpenDynamoDB(ctx, table, "s3fence")
@@ -92,7 +96,7 @@ func TestRoundTripsOfPutWithDynamoDB(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				defer time.Sleep(time.Minute) // a bubble must end empty
 				time.Sleep(time.Until(now))   // MinIO checks the date of a signature
-				test(tableJob{t, m, dynalite, bubble.Client{Outside: outside}, t.Output(), nil})
+				test(tableJob{t, m, dynalite, bubble.Client{Outside: outside}, t.Output(), nil, nil})
 			})
 		})
 	}

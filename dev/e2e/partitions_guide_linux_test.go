@@ -68,7 +68,7 @@ compacted() { files $1 '_SUCCESS merged.parquet'; }
 // partitionsGuide returns the guide's set-up, and a script that saves its other blocks as files.
 func partitionsGuide(t *testing.T) (create, policy, save string) {
 	t.Helper()
-	names := []string{"set-up", "day", "delete", "load", "nightly", "backfill", "maintain", "compact", "alert", "existing"}
+	names := []string{"set-up", "day", "delete", "load", "nightly", "tables", "backfill", "maintain", "compact", "alert", "existing"}
 	blocks := regexp.MustCompile("(?s)```(?:ba)?sh\n(.*?)```").FindAllStringSubmatch(readDocs(t, partitionsPage), -1)
 	if len(blocks) != len(names) {
 		t.Fatalf("the page has %d blocks of commands, want %d", len(blocks), len(names))

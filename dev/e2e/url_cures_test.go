@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -94,10 +95,8 @@ func TestCuresOnMinIO(t *testing.T) {
 	t.Run("outside", func(t *testing.T) {
 		u := newcomer(t)
 		job := []string{"run", u.url + "reports/", "--", "sh", "-c", `"$@"; true`, "sh", "env", clientVariable + "=1", testClient(t), "put", u.url + "other/k", "x"}
-		u.run(t, 22, "#owns-only", job...)
-		u.run(t, 0, "was left", "leave", "--yes", u.url+"reports/")
-		u.run(t, 0, "it is exclusive", "init", "--scope", "both", "--exclusive", u.url+"reports/", "--exclusive", u.url+"other/", "--issuer", "s3://"+u.bucket)
-		u.run(t, 0, "1 write through the gateway", job...)
+		u.run(t, 22, "add a URL such as "+u.url+"other/ ", job...)
+		u.run(t, 0, "1 write through the gateway", slices.Insert(job, 2, u.url+"other/")...)
 	})
 	t.Run("status", func(t *testing.T) {
 		u := newcomer(t)

@@ -33,6 +33,8 @@ type fighterConfig struct {
 	Versioned bool
 	// Storm means that any request may fail permanently.
 	Storm bool
+	// Runs means that the fighters own URLs, one or two at a time.
+	Runs bool
 	// Begun is when the fight began.
 	Begun time.Time
 }
@@ -177,7 +179,11 @@ func fight(text string) error {
 		return err
 	}
 	rng := rand.New(rand.NewPCG(a.Seed, 0))
-	g := a.guard(stumbler{a.hurried(), rand.New(rand.NewPCG(a.Seed, 1)), log, new(sync.Mutex)})
+	store := stumbler{a.hurried(), rand.New(rand.NewPCG(a.Seed, 1)), log, new(sync.Mutex)}
+	if a.Runs {
+		return a.runAgain(ctx, store, rng, log)
+	}
+	g := a.guard(store)
 	for {
 		o := issuer.LeaseOptions{Owner: a.Name, TTL: ttl, Wait: time.Hour, Claimed: g.Claimed, TakeOver: seize(ctx, leases, rng)}
 		lease, err := issuer.Acquire(ctx, leases, scope, o)
@@ -218,26 +224,29 @@ func hold(ctx context.Context, g *engine.Guard, a *fighterConfig, lease *issuer.
 	}
 	for range 1 + rng.IntN(40) {
 		res, err := a.next(ctx, session, rng)
-		key := res.Key
 		if errors.Is(err, engine.ErrOutcomeUnknown) {
 			return nil // it may have been applied, but was never reported
 		}
 		if errors.Is(err, engine.ErrNotFound) || errors.Is(err, engine.ErrLeaseHeld) {
 			continue // nothing to delete, or an unanswered attempt could undo this write
 		}
-		stale := errors.Is(err, engine.ErrStale)
-		if err != nil && !stale {
+		if err != nil && !errors.Is(err, engine.ErrStale) {
 			return err
 		}
-		e := event{What: made, Key: key, Report: &report{key, res.Record.Number, res.Record.Sequence, res.Record.WriteID.String(), res.VersionID, stale, ""}}
-		if stale {
-			e.What, e.Text = refused, refusal(err)
-		} else {
-			e.Text, e.ETag, e.Report.Over = holds(res.Record), res.ETag, over(res.Previous)
-		}
-		if err := errors.Join(err, log.write(e), log.file.Sync()); err != nil {
+		if err := log.report(res, err); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// report logs a write that was made. If it was refused as stale, report logs that instead, and returns the refusal.
+func (d *diary) report(res engine.Result, stale error) error {
+	e := event{What: made, Key: res.Key, Report: &report{res.Key, res.Record.Number, res.Record.Sequence, res.Record.WriteID.String(), res.VersionID, stale != nil, ""}}
+	if stale != nil {
+		e.What, e.Text = refused, refusal(stale)
+	} else {
+		e.Text, e.ETag, e.Report.Over = holds(res.Record), res.ETag, over(res.Previous)
+	}
+	return errors.Join(stale, d.write(e), d.file.Sync())
 }
