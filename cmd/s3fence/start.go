@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -19,7 +20,7 @@ import (
 // start reads the flags that all commands share.
 func (a *app) start(c *cobra.Command) error {
 	a.proc.Choose(c)
-	if err := a.parseRunURL(); err != nil {
+	if err := a.parseRunURLs(); err != nil {
 		return err
 	}
 	if err := errors.Join(trimEnvironment(), trimFlags(c.Flags())); err != nil {
@@ -32,7 +33,7 @@ func (a *app) start(c *cobra.Command) error {
 	if a.proc.Cmd.Host != nil {
 		a.proc.Cmd.Host.QueueOutput()
 	}
-	a.out.ShowURLs(append([]string{a.settings.Given.Scope.Value}, a.proc.Operands()...))
+	a.out.ShowURLs(slices.Concat([]string{a.settings.Given.Scope.Value}, a.scopes.Further, a.proc.Operands()))
 	a.out.URLs = append(a.out.URLs, a.settings.Env.Runs.URLs()...)
 	if err := a.out.OpenLog(); err != nil {
 		return err
@@ -82,14 +83,16 @@ func (a *app) resolveScope(ctx context.Context) (err error) {
 	if err := a.checkBeforeOpening(); err != nil {
 		return err
 	}
-	a.scopes.Choice, err = a.scopes.Choice.Resolve(ctx, func(ctx context.Context, q owner.Query) (*owner.Scope, error) {
+	var failed string // the one of a run's URLs that the hints are about
+	a.scopes.Choice, err = a.scopes.Choice.Resolve(ctx, func(ctx context.Context, q owner.Query) (s *owner.Scope, err error) {
 		a.proc.Cmd.StartEarly(ctx)
-		s, err := a.scopes.FindURL(ctx, q)
+		s, failed, err = a.scopes.FindWithFurther(ctx, q)
 		if a.proc.Cmd.Host != nil {
 			err = a.proc.Cmd.Host.StartError(err)
 		}
 		return s, err
 	})
+	a.scopes.Choice.Scope = cmp.Or(failed, a.scopes.Choice.Scope)
 	return err
 }
 

@@ -21,7 +21,9 @@ type Scopes struct {
 	Result   *owner.Result  // nil unless the command is a run
 	Journals bool           // the command keeps a journal, with which a later process can finish its run
 	Lookups  hint.Lookups
+	Further  []string       // the URLs of a run after its first
 	resolved []*owner.Scope // the scopes that were given as URLs
+	further  []*owner.Scope // of Further
 	claimed  engine.Token   // the token for --number, once the number is used up
 
 	settings *Settings
@@ -72,6 +74,15 @@ func (sc *Scopes) Follow(s *owner.Scope, err error) error {
 		sc.Current = s
 	}
 	return err
+}
+
+// Blame makes s the scope that the hints are about, if it is one of a run's further scopes.
+func (sc *Scopes) Blame(s *owner.Scope) {
+	if slices.Contains(sc.further, s) {
+		sc.Current = s
+		sc.Choice.Scope = s.Name
+		sc.resolved = []*owner.Scope{s}
+	}
 }
 
 // Site returns the site of the command's scope, or the configured one if no scope has been found.
@@ -163,6 +174,36 @@ func (sc *Scopes) FindURL(ctx context.Context, q owner.Query) (*owner.Scope, err
 	return s, nil
 }
 
+// FindWithFurther is [Scopes.FindURL], and concurrently finds the scopes of the Further URLs. failed is as for [owner.FindEach].
+func (sc *Scopes) FindWithFurther(ctx context.Context, q owner.Query) (_ *owner.Scope, failed string, err error) {
+	if len(sc.Further) == 0 {
+		s, err := sc.FindURL(ctx, q)
+		return s, "", err
+	}
+	queries := []owner.Query{q}
+	for _, url := range sc.Further {
+		queries = append(queries, sc.Choice.Query(url))
+	}
+	found, failed, err := owner.FindEach(ctx, sc.stores.Site, queries)
+	if err != nil {
+		return nil, failed, err
+	}
+	for _, s := range found {
+		sc.resolved = append(sc.resolved, s)
+		sc.out.URLs = append(sc.out.URLs, s.URL)
+	}
+	sc.further = found[1:]
+	return found[0], "", nil
+}
+
+// FurtherScopes returns the scopes of the Further URLs.
+func (sc *Scopes) FurtherScopes(ctx context.Context) []*owner.Scope {
+	for _, s := range sc.further {
+		s.Outer = sc.OuterRuns(ctx, s.Name)
+	}
+	return sc.further
+}
+
 // Take is [owner.Scope.Take], and keeps what the command's hints need to know.
 func (sc *Scopes) Take(ctx context.Context, s *owner.Scope, g *engine.Guard, opts owner.Options) (*owner.Owner, error) {
 	sc.stores.FollowKeys(ctx, s.Landmark(g, s.Token)) // the wait for a lease can be long
@@ -214,6 +255,9 @@ func (sc *Scopes) SettleInterrupted(ctx context.Context, bucket, key string, res
 
 // MeantAsPrefix reports whether the user may have meant url, a prefix of the scope, to have objects under it.
 func (sc *Scopes) MeantAsPrefix(scope, url string) bool {
+	if slices.Contains(sc.Further, url) {
+		return true
+	}
 	if prefix, known := sc.Choice.MeansPrefix(scope); known {
 		return prefix
 	}

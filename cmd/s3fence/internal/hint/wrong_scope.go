@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/scope"
@@ -146,5 +147,34 @@ func (cmd Command) ForOutside(err error, s *owner.Scope, owns []string, url stri
 	if c.Kind == engine.CureCorrectKey {
 		return cmd.For(err)
 	}
+	if cmd.mayJoin(c) {
+		return []string{fact + cmd.Hint(addURL(c.Scope)), cmd.Hint(c)}
+	}
 	return []string{fact + cmd.Hint(c)}
+}
+
+// mayJoin reports whether c names another scope by a URL that the command's run could own too.
+func (cmd Command) mayJoin(c engine.Cure) bool {
+	return c.Kind == meantScope && c.Root == "" && s3text.IsURL(c.Scope) && cmd.mayAddURL(c.Scope)
+}
+
+// mayAddURL reports whether the command is a run of URLs, or is inside one, that could also own the prefix at url. url may be empty.
+func (cmd Command) mayAddURL(url string) bool {
+	s := cmd.Found
+	contains := func(other string) bool {
+		return other != url && strings.HasSuffix(other, "/") && strings.HasPrefix(other, url)
+	}
+	if url == "" || s == nil || s.Numbered() || s.Token.Issuer().Numbered() || s.ForWorkers() || slices.ContainsFunc(cmd.URLs, contains) {
+		return false
+	}
+	if cmd.Traits.Hosts == traits.Child {
+		return s.URL != ""
+	}
+	_, ofURL := scope.Bucket(s.Name)
+	return ofURL && cmd.InRun && !s.Token.IsZero()
+}
+
+// addURL returns the fix for a job's write under url, which none of its run's scopes owns.
+func addURL(url string) engine.Cure {
+	return engine.Fix("if the job must write there too, add a URL such as " + s3text.ShellWord(url) + " to its run, before the --")
 }
