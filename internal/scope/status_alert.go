@@ -90,8 +90,7 @@ func (a *Alert) Check(st ScopeStatus) error {
 	}
 	run := st.LastResult()
 	unfinished := len(st.Runs) > 0 && st.Runs[0].Outcome == engine.RunUnfinished
-	// A run need not have a lease, so an earlier owner's says nothing about it.
-	dead := unfinished && st.HeartbeatStopped && st.Lease.Token.Number() >= st.Runs[0].Owner.Number
+	dead := unfinished && st.hasLostLease(st.Runs[0])
 	if dead || (unfinished && st.Runs[0].Owner.Start.Before(cutOff)) {
 		run = &st.Runs[0]
 	}
@@ -104,6 +103,19 @@ func (a *Alert) Check(st ScopeStatus) error {
 	}
 	return sdkerr.Worded(fmt.Sprintf("run %s of scope %s %s; to clear this, run the job again until it succeeds, or end the scope permanently with s3fence leave",
 		run.Owner.Issuer.Label(run.Owner.Number), scopename.Title(st.Scope, f.Owns...), what), ErrRunFailed)
+}
+
+// hasLostLease reports whether the heartbeat of an unfinished run has stopped, or a later process has taken the lease without
+// a claim, as one does that waits for another scope.
+func (st *ScopeStatus) hasLostLease(r engine.Run) bool {
+	switch n := st.Lease.Token.Number(); {
+	case n < r.Owner.Number: // a run need not have a lease
+		return false
+	case n == r.Owner.Number:
+		return st.HeartbeatStopped
+	}
+	// A lease that has just been taken may follow the normal end of the run, whose result was read before it.
+	return st.HeartbeatStopped || st.Lease.Free() || st.Lease.Beat.After(st.Lease.Since)
 }
 
 // End returns [ErrNoSuccess] unless a run of one of the checked scopes has succeeded within MaxAge. where completes the

@@ -67,6 +67,8 @@ func TestAlertOnAStoppedHeartbeat(t *testing.T) {
 		"killed 1h":                 "a",
 		"killed 1h token":           "a",
 		"killed 1h alive":           "a",
+		"killed 1h unclaimed":       "a",
+		"killed 1h waiting 1m":      "a",
 		"killed 1h a:succeeded":     "",
 		"killed 1h a:leave":         "no success",
 		"alive 10m":                 "",
@@ -102,6 +104,10 @@ func (f *fixture) takeWithLease(step string) {
 	case "token": // this releases an expired lease, and claims nothing
 		_, err := f.Issuer.Issue(f.Context(), "a")
 		f.is(err, nil)
+	case "waiting": // for the lease of another scope
+		f.liveLease()
+	case "unclaimed": // the other scope's lease was held
+		f.is(f.liveLease().Release(f.Context()), nil)
 	case "standby":
 		ended := make(chan error)
 		go func() {
