@@ -100,6 +100,7 @@ var exceptions = []exception{
 	{"internal/testhelp/faulty/faulty.go", "Put", "a Store for tests"},
 	{"internal/testhelp/likeaws/likeaws.go", "NewSingleHostReverseProxy ServeHTTP", "a proxy for tests"},
 	{"internal/testhelp/faultproxy/forward.go", "RoundTrip", "a proxy for tests"},
+	{"internal/testhelp/loopback/", "Dial", "connects to its own listener, and sends nothing"},
 	{"internal/testhelp/storeclock/", "forward RoundTrip", "a proxy for tests"},
 	{"internal/testhelp/unconverted/", "Put", "writes an older release's objects into a bucket of the test"},
 	{"localstack/fencetest/", "CreateBucket DeleteObject DeleteBucket", "creates and removes a bucket of the test"},

@@ -21,7 +21,7 @@ func wallRatio(who, to string, limit float64) goal {
 }
 
 // cpuRatio returns the general limit on CPU time, as a multiple of the floor.
-func cpuRatio(who, to string) goal { return cpuAtMost(who, to, 1.15) }
+func cpuRatio(to string) goal { return cpuAtMost(ours, to, 1.15) }
 
 func cpuAtMost(who, to string, cpuLimit float64) goal {
 	return goal{fmt.Sprintf("%s: CPU at most %.2f x %s", who, cpuLimit, to), func(r *results) (string, bool) {
@@ -124,14 +124,14 @@ func workloads(u upload, s settings) []workload {
 			name: "new-4k", title: fmt.Sprintf("%d x 4 KiB, new keys", small), mode: "new", tree: "4k", objects: small,
 			floor: rawLoop, contestants: most,
 			goals: []goal{
-				wallRatio(ours, rawLoop, 1.05), cpuRatio(ours, rawLoop), requestsAtMost(ours, 1),
+				wallRatio(ours, rawLoop, 1.05), cpuRatio(rawLoop), requestsAtMost(ours, 1),
 				faster("mc"), faster("rclone"),
 			},
 		},
 		{
 			name: "existing-4k", title: fmt.Sprintf("%d x 4 KiB, existing keys, ETags unknown (raw: HEAD + PUT)", small),
 			mode: "existing", tree: "4k", objects: small, sse: "aws:kms", floor: rawLoop, contestants: withoutTM,
-			goals: []goal{wallRatio(ours, rawLoop, 1.05), cpuRatio(ours, rawLoop), requestsAtMost(ours, 2)},
+			goals: []goal{wallRatio(ours, rawLoop, 1.05), cpuRatio(rawLoop), requestsAtMost(ours, 2)},
 		},
 		{
 			name: "limited-4k", title: fmt.Sprintf("%d x 4 KiB with other bytes, existing keys, no encryption (raw: HEAD + PUT)", small),
@@ -143,7 +143,7 @@ func workloads(u upload, s settings) []workload {
 			name: "new-256k", title: fmt.Sprintf("%d x 256 KiB, new keys", medium), mode: "new", tree: "256k", objects: medium,
 			floor: rawLoop, contestants: most,
 			goals: []goal{
-				wallRatio(ours, rawLoop, 1.05), cpuRatio(ours, rawLoop), requestsAtMost(ours, 1),
+				wallRatio(ours, rawLoop, 1.05), cpuRatio(rawLoop), requestsAtMost(ours, 1),
 				faster("mc"), faster("rclone"),
 			},
 		},
@@ -152,18 +152,18 @@ func workloads(u upload, s settings) []workload {
 			floor: manager, contestants: large,
 			goals: []goal{
 				wallRatio(ours, manager, 1.05), wallRatio(ours, "mc", 1), wallRatio(command, "mc", 1), wallRatio(ownToken.name, "mc", 1),
-				cpuRatio(ours, rawLoop), peakBelow(ours, 50), peakBelow(command, 50),
+				cpuRatio(rawLoop), peakBelow(ours, 50), peakBelow(command, 50),
 			},
 		},
 		{
 			name: "pipe", title: fmt.Sprintf("%d MiB from a pipe", big>>20), mode: "new", tree: "big", objects: 1, pipe: true,
 			floor: manager, contestants: piped,
-			goals: []goal{wallRatio(ours, manager, 1.15), cpuRatio(ours, manager), peakBelow(ours, 150)},
+			goals: []goal{wallRatio(ours, manager, 1.15), cpuRatio(manager), peakBelow(ours, 150)},
 		},
 		{
 			name: "get", title: fmt.Sprintf("an object of %d MiB, to a file", big>>20), mode: "get", tree: "big", objects: 1,
 			floor: manager, contestants: append([]contestant{raw, tm, fence}, getters(u)...),
-			goals: []goal{wallRatio(ours, manager, 1.05), cpuRatio(ours, manager), peakBelow(ours, 150), wallRatio("s3fence get", "s5cmd", 1)},
+			goals: []goal{wallRatio(ours, manager, 1.05), cpuRatio(manager), peakBelow(ours, 150), wallRatio("s3fence get", "s5cmd", 1)},
 		},
 		{
 			name: "sync-same", title: fmt.Sprintf("a mirror of %d x 4 KiB, unchanged", mirrored), mode: "synced", tree: "sync", objects: mirrored,
