@@ -38,7 +38,7 @@ func isAmazon(endpoint string) bool {
 		return false
 	}
 	host := strings.TrimSuffix(u.Hostname(), ".cn")
-	return strings.HasSuffix(host, ".amazonaws.com") || strings.HasSuffix(host, ".api.aws")
+	return strings.HasSuffix(host, ".amazonaws.com") || strings.HasSuffix(host, ".amazonaws.eu") || strings.HasSuffix(host, ".api.aws")
 }
 
 // A urlCounter is the one counter of an issuer that [DynamoDB.ForURLScope] has returned.

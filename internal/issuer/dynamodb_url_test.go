@@ -93,6 +93,7 @@ func TestAttachedTableGoesByItsNameOnlyOnAnEmulator(t *testing.T) {
 		"https://vpce-1.dynamodb.eu-west-1.vpce.amazonaws.com": regionalARN,
 		"https://dynamodb.cn-north-1.amazonaws.com.cn:443":     regionalARN,
 		"https://dynamodb.eu-west-1.api.aws":                   regionalARN,
+		"https://dynamodb.eusc-de-east-1.amazonaws.eu":         regionalARN,
 		"http://127.0.0.1:1":                                   "fences",
 		"http://[":                                             "fences",
 	} {

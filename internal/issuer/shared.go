@@ -113,7 +113,13 @@ func (s *sharedInit) run(ctx context.Context) error {
 	if err := s.read(ctx); err != nil {
 		return err
 	}
-	if err := s.plan(ctx); err != nil {
+	err := s.plan(ctx)
+	// A refusal, or objects of an unknown counter, may be due to another process that has created the scope meanwhile.
+	suspect := engine.ReasonOf(err) != "" || len(s.result.Others) > 0
+	if suspect && s.counter == (Counter{}) && s.readCounter(ctx) == nil && s.counter != (Counter{}) {
+		return errCounterChanged
+	}
+	if err != nil {
 		return err
 	}
 	if s.DryRun {
@@ -176,7 +182,13 @@ func (s *sharedInit) read(ctx context.Context) error {
 	if err := s.addUnfinished(ctx); err != nil {
 		return err
 	}
-	return s.readOldClaims(ctx, state)
+	if err := s.readOldClaims(ctx, state); err != nil {
+		return err
+	}
+	if !s.pointed && !c.Shared && c.Number > 0 && s.carried == 0 { // it has issued tokens, and this call does not convert
+		return engine.Unconverted(s.scope, c.Issuer)
+	}
+	return nil
 }
 
 // addUnfinished adds the prefixes of an interrupted call, which have not been through all the steps.
@@ -232,9 +244,6 @@ func (s *sharedInit) plan(ctx context.Context) (err error) {
 	}
 	for _, g := range checked {
 		if r.Fence, err = s.shape.guardWithBuckets(g).MakeWorkers(ctx, s.scope, s.fenceOptions(true)); err != nil {
-			if engine.ReasonOf(err) != "" && s.counter == (Counter{}) && s.readCounter(ctx) == nil && s.counter != (Counter{}) {
-				return errCounterChanged // the refusal may be due to another process that is creating the scope
-			}
 			return err
 		}
 	}
