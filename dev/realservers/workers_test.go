@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -164,6 +165,7 @@ func TestWorkersCrowdOneKey(t *testing.T) {
 	onBothBuckets(t, func(m *mirror) {
 		m.deploy(putBytes).mirrors("k", contentA, guard.Created)
 		var crowd errgroup.Group
+		var blocked atomic.Bool // on a slow machine, one write can outlast another's patience
 		for p := range 32 {
 			f := m.process(putBytes)
 			crowd.Go(func() error {
@@ -172,7 +174,10 @@ func TestWorkersCrowdOneKey(t *testing.T) {
 					if err := m.change("in/k", data); err != nil {
 						return err
 					}
-					if _, err := f.deliver("k"); err != nil {
+					_, err := f.deliver("k")
+					if r, ok := errors.AsType[*guard.Refusal](err); ok && !r.PossibleFrom.IsZero() {
+						blocked.Store(true)
+					} else if err != nil {
 						return err
 					}
 				}
@@ -180,6 +185,10 @@ func TestWorkersCrowdOneKey(t *testing.T) {
 			})
 		}
 		m.check(crowd.Wait())
+		if blocked.Load() { // a queue redelivers such an event, and no attempt may still be open
+			_, err := m.process(putBytes).deliver("k")
+			m.check(err)
+		}
 		input, err := m.read("in/k")
 		m.check(err)
 		m.holds("out/k", input)
