@@ -105,12 +105,14 @@ func TestAwaitedKeyIsAnnouncedOnce(t *testing.T) {
 // After a repair nobody can end the wait early, so it is announced immediately.
 func TestWriteAwaitsTheEndOfARepair(t *testing.T) {
 	withWorkers(t, func(e *workersFixture) {
+		e.writes(1, "old", engine.Created)
 		e.is(e.repair(100), nil)
+		e.g = e.worker(engine.Options{})
 		e.takes(0, 0, func() { e.is(e.write(100, "A"), engine.ErrLeaseHeld) })
 
 		waits := e.announcingWorker()
 		const wait = (workersWait + 1) * time.Second
-		e.takes(wait, wait+time.Second, func() { e.writes(100, "A", engine.Created) })
+		e.takes(wait, wait+time.Second, func() { e.writes(100, "A", engine.Replaced) })
 		e.deeplyEqual(*waits, []engine.Waiting{{
 			Key: outputKey, URL: outputURL, Until: fakeDate(workersWait + 1), For: wait,
 			Why: "the scope has just been repaired or converted, and earlier writes may still be in flight",

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"testing"
 	"time"
 )
@@ -26,5 +27,20 @@ func TestDateOfAMarkIsOptional(t *testing.T) {
 		if err != nil || !item.deletedAt.Equal(want) {
 			t.Errorf("%q: got %v, %v", text, item.deletedAt, err)
 		}
+	}
+}
+
+// A missing item recurs when an item is deleted, so a swap that was rejected may be confirmed later.
+func TestSwapIsConfirmedAfterItsItemWasDeleted(t *testing.T) {
+	table := NewMemTable(IssuerID{1})
+	w := &itemWrite{write: begun(unaskedStore{}, nil), table: table}
+	swap := &itemSwap{attempt: itemAttempt{id: "b", names: namesAbsent}}
+	table.Plant(w.item, ItemAttributes{"version": "a"})
+	if err := w.open(t.Context(), swap); !errors.Is(err, errLostSwap) {
+		t.Fatalf("got %v", err)
+	}
+	table.Plant(w.item, nil)
+	if err := w.open(t.Context(), swap); err != nil {
+		t.Error(err)
 	}
 }

@@ -94,3 +94,40 @@ func TestObjectChangesWhileARepeatIsCompared(t *testing.T) {
 		})
 	}
 }
+
+// A write that has queued may be refused before it sends. It must not keep other writes, or the scope, waiting.
+func TestRefusedWriteGivesEverythingBack(t *testing.T) {
+	s := &stepScript{}
+	w := scriptedWrite(s)
+	if _, err := w.slot.acquire(t.Context(), w.body.Size()); err != nil {
+		t.Fatal(err)
+	}
+	if err := w.run(t.Context()); !errors.Is(err, ErrExists) || strings.Join(s.steps, " ") != "leave" || w.g.sendLimiter.sending != 0 {
+		t.Errorf("got %v after %v, with %d bytes in flight", err, s.steps, w.g.sendLimiter.sending)
+	}
+}
+
+// A permit is taken just before the request, so a slow attempt does not explain why its limit was rejected.
+func TestSlowLinkIsBlamedOnlyForALimitFromTheObservation(t *testing.T) {
+	for _, v := range []verdict{{action: replace, permitted: true}, {action: replace, timeLimit: Limit{For: time.Second}}} {
+		synctest.Test(t, func(t *testing.T) {
+			w := scriptedWrite(&stepScript{answer: func() error { time.Sleep(40 * time.Second); return ErrExpired }})
+			w.g.options.MaxAttempts = 1
+			_, err := w.attempt(t.Context(), v, observation{})
+			if !errors.Is(err, ErrStoreUnsafe) || strings.Contains(err.Error(), "too slow") == v.permitted {
+				t.Errorf("%+v: got %v", v, err)
+			}
+		})
+	}
+}
+
+// The object is from another counter of the same scope, so a copy replaces it as a put does.
+func TestCopyComparesOnlyWithItsOwnRecord(t *testing.T) {
+	held := Record{Issuer: IssuerID{2}, Scope: "s", Number: 9, Sequence: 1, State: Live}
+	w := begunInScope(&comparedStore{object: Object{ETag: "e", Metadata: map[string]string{RecordKey: held.String()}}})
+	w.mayBeRetry = true
+	w.spec.provenOther = func(context.Context, *call, Object) (bool, error) { return true, nil }
+	if seen, err := w.observeWithHead(t.Context()); err != nil || seen.differs || !seen.orphan {
+		t.Errorf("got %+v, %v", seen, err)
+	}
+}
