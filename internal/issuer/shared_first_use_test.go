@@ -4,7 +4,8 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"sync"
+	"slices"
+	"sync/atomic"
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
@@ -24,20 +25,27 @@ func (s listingStore) List(ctx context.Context, o engine.ListOptions) iter.Seq2[
 	return s.Store.List(ctx, o)
 }
 
-// Another process creates the scope and writes in it, after this one has found no counter.
+// Another process creates the scope and writes in it, after this one has found no counter, and before one of its listings.
 func TestInitSharedFindsItsRivalsObjects(t *testing.T) {
-	withEachScope(t, func(w *world, scope, asked string) {
-		overtake := sync.OnceFunc(func() {
-			w.mustInit(scope, out)
-			w.puts(w.issue(asked), one, "out/k", nil)
-		})
-		o := w.guard(one).Options()
-		g := engine.New(listingStore{w.store(one), overtake}, &o)
-		made, err := issuer.InitShared(w.Context(), g, w.open(), scope, issuer.SharedOptions{Owns: []string{out}})
-		if err != nil || made.Created || len(made.Others) > 0 {
-			w.Errorf("%+v, %v", made, err)
+	eachIssuer(t, func(_ *testing.T, inWorld func(func(*world))) {
+		for n, overtaken := int64(1), true; overtaken; n++ {
+			inWorld(func(w *world) {
+				var listings atomic.Int64
+				overtake := func() {
+					if listings.Add(1) == n && !slices.Contains(w.keys(true), engine.ScopeFenceKey("", "uploads")) {
+						w.mustInit("uploads", out)
+						w.puts(w.issue("uploads"), one, "out/k", nil)
+					}
+				}
+				o := w.guard(one).Options()
+				g := engine.New(listingStore{w.store(one), overtake}, &o)
+				made, err := issuer.InitShared(w.Context(), g, w.open(), "uploads", issuer.SharedOptions{Owns: []string{out}})
+				if err != nil || len(made.Others) > 0 {
+					w.Errorf("overtaken before listing %d: %+v, %v", n, made, err)
+				}
+				overtaken = listings.Load() >= n
+			})
 		}
-		w.has("out/k")
 	})
 }
 
