@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/base/codec"
 	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 )
@@ -32,8 +33,8 @@ func TestStoredNumbersOfAFence(t *testing.T) {
 	} {
 		f.Issuer, f.Owns = IssuerID{1}, []string{"s3://b/out/"}
 		body, got, err := storeAndParse(t, f)
-		if !strings.Contains(body, `,`+want+`,"owns":`) {
-			t.Errorf("%s lacks %s", body, want)
+		if !strings.Contains(body, `,`+want+`,"owns":`) || !strings.HasSuffix(body, "}\n") {
+			t.Errorf("%q lacks %s, or its newline", body, want)
 		}
 		if err != nil || got.Workers != f.Workers || got.Number != f.Number || got.carried != f.carried {
 			t.Errorf("%s is read as %+v, %v", body, got, err)
@@ -80,5 +81,15 @@ func TestStagesOfASharedFence(t *testing.T) {
 		if created, repaired := c.fence.isBeingCreated(), c.fence.inRepair(); created != c.created || repaired != c.repaired {
 			t.Errorf("%s: being created: %t, in repair: %t", name, created, repaired)
 		}
+	}
+}
+
+// A release that does not know the floor sets only the token when it leaves a scope.
+func TestLastTokenOutranksTheFloor(t *testing.T) {
+	body := `{"s3fence_scope":2,"scope":"s","issuer":"0100000000000000","token":9223372036854775807,"floor":5,"owns":["s3://b/"]}`
+	obj := Object{Headers: Headers{Metadata: map[string]string{exclusiveKey: codec.CheckDigits(body)}}}
+	obj.LastModified = permitDate(0) // long after its request expired, but this fence is final
+	if f, err := parseExclusive("s", obj, []byte(body), rules.StandardBounds()); err != nil || !IsLeft(f.Claim()) {
+		t.Errorf("got %+v, %v", f, err)
 	}
 }

@@ -149,3 +149,34 @@ func TestWaitForUnconvertedWritersIsExplained(t *testing.T) {
 		}
 	})
 }
+
+func TestWaitForUnconvertedWritersCountsFromAWholeSecond(t *testing.T) {
+	withoutWorkers(t, func(e *workersFixture) {
+		time.Sleep(1500 * time.Millisecond)
+		err := e.leaveMany(e.guard(&engine.Options{NoWait: true}))
+		e.deeplyEqual(fakeClock(wantRefusal(e.T, err, engine.ErrLeaseHeld).PossibleFrom), "288s")
+	})
+}
+
+func TestLeavingAnUnconvertedScopeRetriesTheProfile(t *testing.T) {
+	withoutWorkers(t, func(e *workersFixture) {
+		reads := 0
+		profile := func(context.Context) (engine.Profile, error) {
+			if reads++; reads == 1 {
+				return engine.Profile{}, errNoAnswer
+			}
+			return engine.Profile{Pass: true}, nil // it need not reject expired requests
+		}
+		e.is(e.leaveMany(e.guard(&engine.Options{Profile: profile})), nil)
+	})
+}
+
+// A rebuild that ends the scope revives nothing.
+func TestLastClaimOfAnUnconvertedScopeCanBeRebuilt(t *testing.T) {
+	withoutWorkers(t, func(e *workersFixture) {
+		plantUnconverted(e.store, e.oldToken(math.MaxInt64))
+		last := e.scopeToken(jobIssuerID, "many", math.MaxInt64, memHome)
+		e.is(errorOf(e.guard(nil).RebuildFence(e.Context(), last, []string{workersURL})), nil)
+		e.deeplyEqual(e.fenceOfMany().Number, last.Number())
+	})
+}

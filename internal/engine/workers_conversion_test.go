@@ -154,3 +154,20 @@ func TestSharedScopeAfterALostFenceWaits(t *testing.T) {
 		e.deeplyEqual([]any{f.Quiet, f.WaitsFor}, []any{fakeDate(165), "a scope that has lost its fence"})
 	})
 }
+
+func TestConvertedFenceAdmitsNobodyBeforeItsFloor(t *testing.T) {
+	withoutWorkers(t, func(e *workersFixture) {
+		plantUnconverted(e.store, e.oldToken(7))
+		e.is(errorOf(e.convertMany(7, func(context.Context) error { return errNoAnswer })), errNoAnswer)
+		e.deeplyEqual(e.fenceOfMany().Number, int64(0))
+	})
+}
+
+func TestConversionKeepsTheFenceOfAnotherCounter(t *testing.T) {
+	withoutWorkers(t, func(e *workersFixture) {
+		plantUnconverted(e.store, e.scopeToken(otherID, "many", 7, ""))
+		e.is(errorOf(e.convertMany(7, nil)), engine.ErrIssuerMismatch)
+		e.is(e.makeScope("many", "out/"), engine.ErrIssuerMismatch)
+		e.deeplyEqual(e.store.Puts, 0)
+	})
+}
