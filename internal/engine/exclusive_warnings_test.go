@@ -89,3 +89,12 @@ func TestLongWaitForAPreviousOwnerIsExplained(t *testing.T) {
 		})
 	}
 }
+
+func TestReleaseWarnsOfALostRequest(t *testing.T) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
+		var log datedWarnings
+		g, _ := e.afterLostDelete(engine.Options{Logger: slog.New(&log)})
+		e.is(g.Release(e.Context()), nil)
+		e.deeplyEqual(log.about("no final response"), "0s a request got no final response; the next owner must wait until that request can no longer be applied")
+	})
+}
