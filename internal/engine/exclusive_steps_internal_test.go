@@ -205,3 +205,11 @@ func TestRejectedRetryKeepsTheDateOfALostRequest(t *testing.T) {
 		}
 	})
 }
+
+func TestNoPrefixesNeedNoSearch(t *testing.T) {
+	withPermit(t, func(t *testing.T, h *holder) {
+		if err := h.checkAlone(t.Context(), nil, anyOverlap); err != nil {
+			t.Error(err)
+		}
+	})
+}

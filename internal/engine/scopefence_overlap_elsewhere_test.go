@@ -45,3 +45,14 @@ func TestRefusalOfAnOverlapCarriesTheOtherScope(t *testing.T) {
 		n.says(n.makeNear(n.ctx, "out/a/"), engine.ErrScopeMismatch, "it overlaps s3://mem/out/, which is a scope of its own;")
 	})
 }
+
+func TestNewScopeMustRuleOutAnOverlap(t *testing.T) {
+	withoutScopes(t, "with a damaged fence under its root", func(e *exclusiveFixture) {
+		e.plantDamagedScope("rival")
+		e.is(e.makeScope("job", "out/"), engine.ErrCorruptRecord)
+	})
+	withoutScopes(t, "with the signs that it may not list", func(e *exclusiveFixture) {
+		e.denyUnder("list", allSigns)
+		e.is(e.guard(nil).CheckRebuild(e.Context(), e.token(5), owningFolders("out/").Owns), engine.ErrDenied)
+	})
+}
