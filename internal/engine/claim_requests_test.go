@@ -172,9 +172,14 @@ func TestWriteChecksItsKeyAgainstTheFenceThatItClaimed(t *testing.T) {
 	})
 }
 
+// An untestedServer is a remote store without a profile.
+type untestedServer struct{ engine.Store }
+
+func (untestedServer) Traits() engine.Traits { return engine.Traits{Remote: true} }
+
 func TestPermitAllowsForLocksIfOnlyTheObjectsAreOnAServer(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
-		g := engine.New(server{e.store}, &engine.Options{RootStore: e.store, Holder: "me"})
+		g := engine.New(untestedServer{e.store}, &engine.Options{RootStore: e.store, Holder: "me"})
 		e.putEnds(g, 1, "out/k", nil)
 		e.fenceLists("token 1, me until 630s")
 		e.is(g.Release(e.Context()), nil)

@@ -213,3 +213,16 @@ func TestNoPrefixesNeedNoSearch(t *testing.T) {
 		}
 	})
 }
+
+func TestBackoffAfterLostRacesStopsGrowing(t *testing.T) {
+	withPermit(t, func(t *testing.T, h *holder) {
+		var steps []int
+		h.g = New(unaskedStore{}, &Options{Backoff: func(n int) time.Duration { steps = append(steps, n); return 0 }})
+		h.at = New(&stubStore{put: func(context.Context, PutRequest) error { return ErrConflict }}, nil)
+		read := func(context.Context) (*ExclusiveScope, error) { return h.last(), nil }
+		_, err := h.update(t.Context(), nil, read, func(_ *ExclusiveScope, lostRaces int) (bool, error) { return lostRaces < 6, nil })
+		if err != nil || !slices.Equal(steps, []int{2, 3, 4, 5, 5}) {
+			t.Errorf("backed off by the steps %v, %v", steps, err)
+		}
+	})
+}

@@ -51,8 +51,11 @@ func TestNewScopeMustRuleOutAnOverlap(t *testing.T) {
 		e.plantDamagedScope("rival")
 		e.is(e.makeScope("job", "out/"), engine.ErrCorruptRecord)
 	})
-	withoutScopes(t, "with the signs that it may not list", func(e *exclusiveFixture) {
+}
+
+func TestRebuildMustListTheSigns(t *testing.T) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		e.denyUnder("list", allSigns)
-		e.is(e.guard(nil).CheckRebuild(e.Context(), e.token(5), owningFolders("out/").Owns), engine.ErrDenied)
+		e.is(e.guard(nil).CheckRebuild(e.Context(), e.token(5), nil), engine.ErrDenied)
 	})
 }
