@@ -14,6 +14,13 @@ func TestStreamedPartWithARandomETag(t *testing.T) {
 	const large = engine.DefaultPartSize + 1
 	notMD5 := engine.NotMD5Error{ETag: "random"}
 	random := passingWith(engine.Profile{UniqueETags: true})
+	reads := 0
+	afterAnOutage := func(ctx context.Context) (engine.Profile, error) {
+		if reads++; reads == 1 {
+			return engine.Profile{}, errNoAnswer
+		}
+		return random(ctx)
+	}
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		id := e.programUpload(e.guard(nil), nil).ID()
 		for _, c := range []struct {
@@ -21,6 +28,7 @@ func TestStreamedPartWithARandomETag(t *testing.T) {
 			response, want error
 		}{
 			{random, notMD5, nil},
+			{afterAnOutage, notMD5, nil},
 			{random, errNoAnswer, errNoAnswer},
 			{passingWith(engine.Profile{}), notMD5, notMD5},
 			{func(context.Context) (engine.Profile, error) { return engine.Profile{UniqueETags: true}, nil }, notMD5, notMD5},

@@ -174,3 +174,30 @@ func TestSealedBodyIsNeverReadAgain(t *testing.T) {
 		}
 	}
 }
+
+// A PUT ends when its token is fenced out, but only after its first byte, and a success still counts.
+func TestPutIsBrokenOffWhenItsTokenIsFencedOut(t *testing.T) {
+	for response, want := range map[error]error{errDown: ErrStale, nil: nil} {
+		read := 0
+		w := begun(&stubStore{put: func(_ context.Context, r PutRequest) error {
+			for i := range int64(3) {
+				n, _ := r.Body.Reader().ReadAt(make([]byte, 1), i)
+				read += n
+			}
+			return response
+		}}, nil)
+		w.protocol = &commitLog{fencedOut: ErrStale}
+		if _, err := w.putOnce(t.Context(), replacingOld, PutRequest{Body: Bytes([]byte("abc"))}); err != want || read != 1 {
+			t.Errorf("%v: %v, after %d bytes", response, err, read)
+		}
+	}
+}
+
+func TestPutCorrectsAnOutdatedMD5(t *testing.T) {
+	w, s, _ := loggedSend()
+	w.opts.KnownMD5 = "AAAAAAAAAAAAAAAAAAAAAA=="
+	req := PutRequest{Body: Bytes(nil), Headers: Headers{Metadata: map[string]string{MD5Key: "BBBBBBBBBBBBBBBBBBBBBA=="}}}
+	if _, err := w.putOnce(t.Context(), replacingOld, req); err != nil || s.put.Headers.Metadata[MD5Key] != w.opts.KnownMD5 {
+		t.Errorf("%v, sent %v", err, s.put.Headers.Metadata)
+	}
+}

@@ -146,3 +146,12 @@ func TestLimitsOfAProfileThatConcernUploads(t *testing.T) {
 		}
 	}
 }
+
+func TestCompletedUploadIsNotAborted(t *testing.T) {
+	w, s, _ := loggedSend()
+	m := &multipart{up: &Upload{}}
+	_, err := m.complete(t.Context(), w, replacingOld)
+	if m.close(t.Context(), w); err != nil || s.asked != 1 {
+		t.Errorf("%v, after %d requests", err, s.asked)
+	}
+}
