@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
@@ -65,5 +66,19 @@ func TestStagedPartsKeepTheirEvent(t *testing.T) {
 		if !errors.Is(err, engine.ErrMissedEvent) || len(ops) > 0 {
 			e.Errorf("%v, after %q", err, ops)
 		}
+	})
+}
+
+// A profile that has expired, and fails when it is read again, no longer says that ETags are random.
+func TestStreamedPartAfterItsProfileHasFailed(t *testing.T) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
+		notMD5, profile := engine.NotMD5Error{ETag: "random"}, engine.Profile{Pass: true, UniqueETags: true}
+		o := &engine.Options{Profile: func(context.Context) (engine.Profile, error) { return profile, nil }}
+		p, err := engine.New(partStreamTaker{partTaker{e.store}, notMD5}, o).OpenParts("out/k", e.programUpload(e.guard(nil), nil).ID())
+		e.is(err, nil)
+		e.is(errorOf(p.SendPart(e.Context(), 1, zeros{}, engine.DefaultPartSize+1)), nil)
+		profile.Pass = false
+		time.Sleep(2 * time.Minute)
+		e.is(errorOf(p.SendPart(e.Context(), 2, zeros{}, engine.DefaultPartSize+1)), notMD5)
 	})
 }
