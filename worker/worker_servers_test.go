@@ -283,8 +283,13 @@ func TestServers(t *testing.T) {
 	if o, c := fresh(); len(o) > 0 || !slices.Equal(c, []string{"DescribeTable"}) {
 		t.Errorf("before the first event: %q and %q", o, c)
 	}
+	begun := time.Now()
 	deliver(h, "first", "first")
-	if o, c := fresh(); !slices.Equal(c, []string{"UpdateItem", "UpdateItem", "GetItem", "UpdateItem", "UpdateItem"}) || len(o) != 3 || !slices.Contains(o, "PUT") || !slices.Contains(o, "HEAD") {
+	mostReads := 1 + int(time.Since(begun)/time.Second) // the fence is cached for only a second
+	o, c := fresh()
+	ofKey := slices.DeleteFunc(slices.Clone(o), func(op string) bool { return strings.HasSuffix(op, " of the scope fence") })
+	if reads := len(o) - len(ofKey); reads < 1 || reads > mostReads || !slices.Equal(ofKey, []string{"HEAD", "PUT"}) ||
+		!slices.Equal(c, []string{"UpdateItem", "UpdateItem", "GetItem", "UpdateItem", "UpdateItem"}) {
 		t.Errorf("the first event: %q and %q", o, c)
 	}
 	outcomes()
