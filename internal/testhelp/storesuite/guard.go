@@ -200,6 +200,9 @@ func (c scope) tryPut(n int64, key, body string, opts *engine.PutOptions) error 
 	ctx, cancel := context.WithCancelCause(c.t.Context())
 	defer cancel(nil)
 	_, err := c.guard(&impatient{Store: c.store, key: key, cancel: cancel}).Put(ctx, c.token(n), key, engine.Bytes([]byte(body)), opts)
+	if errors.Is(err, engine.ErrLeaseHeld) { // on a slow machine, the wait times out before the third HEAD
+		return errBlocked
+	}
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
