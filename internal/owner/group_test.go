@@ -147,7 +147,8 @@ func TestGroupLosesAScope(t *testing.T) {
 	}
 	withEitherCounter(t, "while it waits for a lease", func(w *ownerFixture) {
 		w.is(w.job().start(third), nil)
-		time.AfterFunc(time.Minute, func() { takeOver(w, first) })
+		// Between two heartbeats, so that the takeover has finished when the job notices it and the test ends.
+		time.AfterFunc(time.Minute+time.Second, func() { takeOver(w, first) })
 		j := w.job()
 		j.hold.Wait = time.Hour
 		w.takes(time.Minute, time.Minute+groupTTL, func() { w.is(j.take(first, third), engine.ErrLeaseLost) })
