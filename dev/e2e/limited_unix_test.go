@@ -151,11 +151,16 @@ func TestHintToWait(t *testing.T) {
 	if err != nil {
 		t.Fatal(err, said)
 	}
+	found := hintsOf(said, "write-later")
+	if len(found) != 1 || !strings.HasPrefix(found[0], "s3fence ") {
+		t.Fatalf("want one hint with a command that waits:\n%s", said)
+	}
+	r := begin(t, nil, env, strings.Fields(found[0])[1:]...)
+	serverstest.Until(t, "the write announces its wait", func() bool { return strings.Contains(r.stderr(), ": waiting ") })
 	mu.Lock()
-	jumpTo = from.Add(-12 * time.Second) // a write announces its wait only after 5 seconds
+	jumpTo = from
 	mu.Unlock()
-	exit, out, said := runHint(t, "write-later", said, "", env...)
-	if exit != 0 || !strings.Contains(said, ": waiting ") || !strings.HasPrefix(out, "replaced ") {
-		t.Errorf("exit code %d: %s%s", exit, said, out)
+	if out := r.end(0); !strings.HasPrefix(out, "replaced ") {
+		t.Errorf("it said %s%s", r.stderr(), out)
 	}
 }

@@ -58,7 +58,7 @@ func TestRunOfThreeURLsInTwoBuckets(t *testing.T) {
 			stall 'written 1' env ROWS=3 sh forth.sh reload 2026-03-01
 			older=$(claimed $url)
 			s3fence run $url --take-over -- s3fence put load.sh ${url}3.parquet & newer=$!
-			while [ "$(claimed $url)" = "$older" ]; do kill -0 $newer; sleep 0.05; done
+			while [ "$(claimed $url)" = "$older" ]; do kill -0 $newer || break; sleep 0.05; done # it may have finished since the read
 			exits 10 resume
 			wait $newer
 			s3fence cat ${url}3.parquet | cmp - load.sh
