@@ -38,9 +38,8 @@ func holdPort(l net.Listener) error {
 	if err != nil {
 		return err
 	}
-	defer client.Close()
 	accepted, err := l.Accept()
-	if err != nil {
+	if err := errors.Join(err, client.Close()); err != nil {
 		return err
 	}
 	held.Lock()
