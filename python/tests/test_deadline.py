@@ -106,9 +106,8 @@ def test_other_errors_pass(options: dict[str, Any]) -> None:
         raise ZeroDivisionError
 
 
-def test_stale_before_the_cut_off() -> None:
-    site = Site()
-    with pytest.raises(s3fence.Stale), site.guard(deadline=Context(900)) as owner:
+def test_stale_before_the_cut_off(site: Site) -> None:
+    with pytest.raises(s3fence.Stale), site.guard(lease=False, deadline=Context(900)) as owner:
         site.take_over()
         owner.client().put_object(**site.at("k"), Body=b"stale")
 

@@ -52,7 +52,7 @@ def test_put_that_fails_in_a_pool(worker, body, options, want):
     def handle(job, _):
         with ThreadPoolExecutor() as pool:
             pool.submit(job.put, "lost-key", body, **options)
-        job.put("another-key", job.stamp.encode())
+        job.put("another-key", b"written")
         job.accept(ValueError("of something else"))
 
     for source, event in EVENTS.items():
@@ -65,7 +65,7 @@ def test_put_that_fails_in_a_pool(worker, body, options, want):
 def test_accepted_put(worker, body, options, want):
     def handle(job, _):
         with ThreadPoolExecutor() as pool:
-            job.accept(pool.submit(job.put, "required", job.stamp.encode()).exception())
+            job.accept(pool.submit(job.put, "required", b"written").exception())
             job.accept(pool.submit(job.put, "optional", body, **options).exception())
             wrapped = RuntimeError()
             wrapped.__cause__ = pool.submit(job.put, "also optional", body, **options).exception()

@@ -68,7 +68,8 @@ def test_refusals_write_nothing() -> None:
 
 def test_output_of_a_worker_names_the_cure() -> None:
     url = "s3://demo/out/a.csv"
-    command("put", "--scope", "events", __file__, url)
+    with s3fence.Worker("s3://demo", scope="events").job() as job:
+        job.put("out/a.csv", b"converted")
     with pytest.raises(s3fence.Error) as refused, s3fence.guard(url, file=True):
         pytest.fail("the block has begun")
     assert "troubleshooting.md#was-written-in-scope" in str(refused.value)

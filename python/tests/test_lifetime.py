@@ -238,7 +238,7 @@ def test_busy_block_gives_way(any_site: Site) -> None:
         client = owner.client()
         client.put_object(**site.at("k"), Body=b"older")
         busy = pool.submit(lambda: [client.put_object(**site.at(f"part-{n}"), Body=b"") for n in range(20_000)])
-        with site.guard(lease=False, options=["--timeout=1m", "--accept-repeatable-etag"]) as newer:
+        with site.guard(lease=False, options=["--timeout=1m"]) as newer:
             newer.client().put_object(**site.at("k"), Body=b"newer")
         assert isinstance(busy.exception(), s3fence.Stale)
     assert site.read("k") == "newer"
