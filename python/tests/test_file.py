@@ -72,7 +72,8 @@ def test_output_of_a_worker_names_the_cure() -> None:
         job.put("out/a.csv", b"converted")
     with pytest.raises(s3fence.Error) as refused, s3fence.guard(url, file=True):
         pytest.fail("the block has begun")
-    assert "troubleshooting.md#was-written-in-scope" in str(refused.value)
+    assert "which shared scope events owns\nhint: use a prefix that does not overlap s3://demo/," in str(refused.value)
+    assert command("cat", url) == "converted"
 
 
 def test_longest_key() -> None:
