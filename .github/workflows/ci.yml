@@ -15,7 +15,7 @@ jobs:
   run:
     runs-on: ubuntu-24.04
     # The first run builds MinIO and the linter, and the weekly one has a second, longer step.
-    timeout-minutes: ${{ github.event_name == 'schedule' && 240 || 90 }}
+    timeout-minutes: ${{ github.event_name == 'schedule' && 300 || 150 }}
     steps:
       - uses: actions/checkout@v6
         with:
@@ -39,7 +39,7 @@ jobs:
           path: ~/.cache/s3fence
           key: servers-${{ runner.os }}-${{ hashFiles('dev/test/**', '.ci/run', '.ci/release', 'internal/testhelp/servers/**') }}
           restore-keys: servers-${{ runner.os }}-
-      - run: .ci/run
+      - run: .ci/run all
       - name: every test under the race detector, at full size
         if: github.event_name == 'schedule'
         run: S3FENCE_TEST_SIZE=full ./test all -race -count=1

@@ -9,7 +9,7 @@ permissions:
 jobs:
   check:
     runs-on: ubuntu-24.04
-    timeout-minutes: 150 # the work of ci.yml without its cache, and ./test install
+    timeout-minutes: 180 # the work of ci.yml without its cache, and ./test install
     steps:
       - uses: actions/checkout@v6
         with:
@@ -30,7 +30,7 @@ jobs:
           init-shell: none
       - name: the tag is the source's version
         run: test "$(go run ./cmd/s3fence --version)" = "s3fence $GITHUB_REF_NAME"
-      - run: .ci/run
+      - run: .ci/run all
       - run: ./test install
 
   release:
