@@ -2,16 +2,19 @@ package worker_test
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
+	"fmt"
 
 	"github.com/aws/aws-lambda-go/events"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/worker"
 )
 
-// The handlers of this file follow the rules in docs/reference/events.md#rules-for-fresh-and-update. TestHistories runs them.
+// The handlers of this file follow the rules in docs/reference/events.md. TestHistories runs them.
 
 func writeStatus(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
 	status := func(text string) error {
@@ -87,5 +90,15 @@ func addToSet(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
 		set.Seen[m.Body] = true
 		return json.Marshal(set)
 	}, nil)
+	return err
+}
+
+func publishExport(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
+	file := func(name string, b []byte) publish.File {
+		return publish.File{Name: name, Open: func() (guard.Body, func() error, error) { return guard.Bytes(b), nil, nil }}
+	}
+	data := render(m.Body)
+	sum := fmt.Appendf(nil, "%x", sha256.Sum256(data))
+	_, err := job.Publish(ctx, "export", []publish.File{file("data.csv", data), file("data.sha256", sum)}, nil)
 	return err
 }

@@ -24,10 +24,10 @@ func TestConverterTemplate(t *testing.T) {
 	unmarshalYAML(t, text, &template)
 
 	reference := readDocs(t, "docs/reference/events.md")
-	for setting, row := range map[string]string{
-		"Timeout": "Timeout", "MemorySize": "Memory", "VisibilityTimeout": "Visibility timeout", "maxReceiveCount": "`maxReceiveCount`", "BatchSize": "Batch size",
+	for setting, words := range map[string]string{
+		"Timeout": "MB, a timeout of", "MemorySize": "Give the function", "VisibilityTimeout": "visibility timeout of", "maxReceiveCount": "`maxReceiveCount` of",
 	} {
-		if got, want := submatch(t, " "+setting+`: (\d+)`, text), submatch(t, `\| `+row+` \| (\d+)`, reference); got != want {
+		if got, want := submatch(t, " "+setting+`: (\d+)`, text), submatch(t, words+` (\d+)`, reference); got != want {
 			t.Errorf("%s is %s, but the reference says %s", setting, got, want)
 		}
 	}

@@ -33,28 +33,34 @@ func storeWithShell(t *testing.T) (*localstack.Local, func(script string)) {
 	}
 }
 
-// Record 2 should never have written the key. A replay leaves its output, until the manual's command has run.
+// Record 2 should never have written or deleted the key. A replay leaves that result, until the manual's command has run.
 func TestWorkerCureBeforeAReplay(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	l, shell := storeWithShell(t)
-	deliver := func(replay string, offset int64, want engine.Outcome) {
-		t.Helper()
-		w, err := s3fence.NewWorker(nil, "s3://bucket/out/", &s3fence.WorkerOptions{Embedded: l, Replay: replay})
-		if err != nil {
-			t.Fatal(err)
+	for _, mistake := range []engine.Outcome{engine.Created, guard.Removed} {
+		l, shell := storeWithShell(t)
+		deliver := func(replay string, offset int64, want engine.Outcome) {
+			t.Helper()
+			w, err := s3fence.NewWorker(nil, "s3://bucket/out/", &s3fence.WorkerOptions{Embedded: l, Replay: replay})
+			if err != nil {
+				t.Fatal(err)
+			}
+			var res guard.Result
+			err = w.Kafka(func(ctx context.Context, job *worker.Job, _ events.KafkaRecord) (err error) {
+				if want == guard.Removed {
+					res, err = job.Delete(ctx, "out/today.txt", nil)
+				} else {
+					res, err = job.Put(ctx, "out/today.txt", engine.Bytes([]byte(job.Event())), nil)
+				}
+				return err
+			})(t.Context(), events.KafkaEvent{Records: map[string][]events.KafkaRecord{"orders-0": {{Topic: "orders", Offset: offset}}}})
+			if err != nil || res.Outcome != want {
+				t.Fatalf("after the mistake %q: %q, %v; want %q", mistake, res.Outcome, err, want)
+			}
 		}
-		var res guard.Result
-		err = w.Kafka(func(ctx context.Context, job *worker.Job, _ events.KafkaRecord) (err error) {
-			res, err = job.Put(ctx, "out/today.txt", engine.Bytes([]byte(job.Event())), nil)
-			return err
-		})(t.Context(), events.KafkaEvent{Records: map[string][]events.KafkaRecord{"orders-0": {{Topic: "orders", Offset: offset}}}})
-		if err != nil || res.Outcome != want {
-			t.Fatalf("%q, %v; want %q", res.Outcome, err, want)
-		}
+		deliver("", 2, mistake)
+		deliver("first", 1, worker.Superseded)
+		shell(submatch(t, "`(s3fence rm [^`]*)`", readDocs(t, "docs/reference/events.md")))
+		deliver("second", 1, engine.Created)
 	}
-	deliver("", 2, engine.Created)
-	deliver("first", 1, worker.Superseded)
-	shell(submatch(t, "`(s3fence rm [^`]*)`", readDocs(t, "docs/reference/events.md")))
-	deliver("second", 1, engine.Created)
 }

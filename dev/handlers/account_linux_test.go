@@ -206,12 +206,17 @@ func (f instance) fails(event string) string {
 	return result
 }
 
+// deny makes some requests fail, until the injection is removed.
+func deny(p *faultproxy.Proxy, step faultproxy.Rule) *faultproxy.Injection {
+	step.Times = faultproxy.Forever
+	step.Fault = faultproxy.Fault{Kind: faultproxy.Status, Status: http.StatusForbidden}
+	return p.Add(step)
+}
+
 // failsAt delivers an event while some requests are denied.
 func (f instance) failsAt(p *faultproxy.Proxy, step faultproxy.Rule, event string) {
 	f.t.Helper()
-	step.Times = faultproxy.Forever
-	step.Fault = faultproxy.Fault{Kind: faultproxy.Status, Status: http.StatusForbidden}
-	denied := p.Add(step)
+	denied := deny(p, step)
 	defer denied.Remove()
 	if result := f.fails(event); denied.Fired() == 0 {
 		f.t.Fatalf("it has failed before %v: %s", step, result)

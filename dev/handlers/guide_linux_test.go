@@ -22,15 +22,13 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
-// guideSources returns the programs of goPage, with names that let them share a package.
+// guideSources returns the Go programs of the guide, with names that let them share a package.
 func guideSources(t *testing.T) map[string]string {
-	samples := `package main; import ("context"; "encoding/json"; "errors"; "github.com/aws/aws-lambda-go/events"; "github.com/s3fence/s3fence")` + "\n"
-	for name, words := range map[string]string{"handleFIFO": "MessageGroupId", "handleFresh": "job.Fresh", "handleUpdate": "job.Update"} {
-		samples += strings.Replace(example(t, goPage, words), "func handle(", "func "+name+"(", 1)
-	}
 	return map[string]string{
-		"guide_samples.go":   samples,
 		"guide_converter.go": strings.NewReplacer("func main(", "func guideMain(", "convert(", "guideConvert(").Replace(example(t, goPage, "func main(")),
+		"guide_service.go": strings.NewReplacer(
+			"func main(", "func serviceMain(", "export(", "serviceExport(", `"s3://bucket`, `"s3://"+bucket+"`, "ListenAndServe()", "Serve(listenFor(server))",
+		).Replace(example(t, servicesPage, "func main(")),
 	}
 }
 
@@ -55,9 +53,28 @@ func guideModules(t *testing.T) map[string]string {
 		"worker_fifo.py":      converter + example(t, guidePage, "MessageGroupId"),
 		"worker_fresh.py":     converter + readOrderInPython + example(t, guidePage, "job.fresh()"),
 		"worker_update.py":    converter + example(t, guidePage, "job.update("),
+		"worker_pages.py":     program(t, "worker_pages.py"),
+		"worker_archive.py":   archiveConverter(t, converter),
 		"worker_front.py":     "import os, boto3, s3fence\nconvert = bytes.upper\n" + inAccount(example(t, "README.md", "@worker.")),
 		"worker_moved.py":     regexp.MustCompile(`s3fence\.Worker.*`).ReplaceAllLiteralString(program(t, "named/convert.py"), inAccount(`s3fence.Worker("s3://bucket/out/")`)),
 	}
+}
+
+// archiveConverter returns the converter with the guide's change for archived inputs. An input counts as archived if it has
+// the length of that word, because MinIO has no Glacier.
+func archiveConverter(t *testing.T, converter string) string {
+	caught := regexp.MustCompile("catch `(s3.exceptions.\\w+)`, and return").FindStringSubmatch(read(t, guidePage))
+	if caught == nil {
+		t.Fatal("the guide has no change for archived inputs")
+	}
+	return strings.Replace(converter, "    else:", "    except "+caught[1]+":\n        return\n    else:", 1) + `
+def refuse_archived(http_response, parsed, **_):
+    if parsed.get("ContentLength") == len("archived"):
+        http_response.status_code = 403
+        parsed["Error"] = {"Code": "InvalidObjectState"}
+
+s3.meta.events.register("after-call.s3.GetObject", refuse_archived)
+`
 }
 
 func guideAccount(t *testing.T) *account {
@@ -184,6 +201,44 @@ func TestGuideConverterThatKeepsOutputs(t *testing.T) {
 	a.remove("in/a")
 	f.succeeds(a.changed("Object Deleted", "in/a"), e)
 	a.wantOutput("a delete", map[string]string{"out/a": "KEPT"})
+}
+
+// With the guide's change, an archived input keeps its output, and its events succeed.
+func TestGuideConverterWithArchivedInputs(t *testing.T) {
+	t.Parallel()
+	a := guideAccount(t)
+	f := a.instance("worker_archive.handler")
+	f.succeeds(a.upload("in/a", "text"))
+	a.put("in/a", "archived")
+	f.succeeds(a.changed("Object Deleted", "in/a")) // of an old version
+	f.failsAt(a.s3, readOf("in/a"), a.changed("Object Deleted", "in/a"))
+	a.wantOutput("the expiry of an old version", map[string]string{"out/a": "TEXT"})
+}
+
+// A handler that follows the guide's rule for a varying number of outputs leaves only those of the current input.
+func TestGuideRuleForVaryingOutputs(t *testing.T) {
+	t.Parallel()
+	a := guideAccount(t)
+	f := a.instances(2, "worker_pages.handler")
+	if rule := "read the input again, and raise an error if it has changed"; !strings.Contains(read(t, guidePage), rule) {
+		t.Errorf("the guide lacks %q", rule)
+	}
+	f[0].succeeds(a.upload("in/book", "a b"))
+	shorter := a.upload("in/book", "c")
+	f[0].failsAt(a.s3, deleteOf("out/book/1"), shorter)
+	atOnce(f, func(int) string { return shorter })
+	a.wantOutput("a shorter input", map[string]string{"out/book/0": "c"})
+
+	longer := a.upload("in/book", "d e f")
+	resume := f[0].pausedAt(holdAnswer(a.s3, readOf("in/book")), longer)
+	a.remove("in/book")
+	f[1].succeeds(a.changed("Object Deleted", "in/book"))
+	if succeeded(resume()) {
+		t.Error("the stalled call has brought back pages, and is not retried")
+	}
+	f[0].succeeds(longer)
+	a.wantOutput("a delete, and the retry of a stalled call", map[string]string{})
+	a.wantAllowedByGuide()
 }
 
 // With a URL as its scope, the named converter needs only another constructor.

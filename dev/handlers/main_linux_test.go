@@ -22,6 +22,7 @@ const (
 	guidePage      = "docs/workers.md"
 	goPage         = "docs/workers/go.md"
 	minioPage      = "docs/workers/minio.md"
+	servicesPage   = "docs/workers/services.md"
 	eventsPage     = "docs/reference/events.md"
 	fileScopesPage = "docs/reference/file-scopes.md"
 )
@@ -99,16 +100,11 @@ func sources(t *testing.T) map[string]string {
 	maps.Copy(files, pythonVariants(t, files["printed_owner.py"]))
 	// Heartbeats would make the price depend on the machine's speed.
 	files["priced.py"] = strings.Replace(files["block.py"], "file=True", "file=True, options=['--ttl=1h']", 1)
-	place := regexp.MustCompile(`// (\S+\.md) prints (.*)`)
-	for _, name := range []string{"main.go", "owners.go", "workers.go", "variants.go", "guide.go", "job.py"} {
-		files[name] = place.ReplaceAllStringFunc(program(t, name), func(comment string) string {
-			m := place.FindStringSubmatch(comment)
-			return example(t, m[1], m[2])
-		})
+	for _, name := range []string{"main.go", "owners.go", "workers.go", "variants.go", "guide.go", "messages.go", "job.py"} {
+		files[name] = program(t, name)
 	}
 	conversion := regexp.MustCompile(`(?s)var detail struct.*?w\.BeginS3\(ctx, record\)`).FindString(read(t, "worker/example_eventbridge_test.go"))
 	files["workers.go"] = strings.Replace(files["workers.go"], "// the conversion in ExampleWorker_BeginS3_eventBridge", conversion, 1)
-	files["guide.go"] = strings.ReplaceAll(files["guide.go"], `"s3://bucket`, `"s3://"+bucket+"`)
 	for _, name := range []string{"owner.go", "owners.go"} {
 		files[name] = strings.ReplaceAll(files[name], "s3fence.OwnForInvocation(", "own(")
 	}

@@ -25,6 +25,13 @@ func listItem(t *testing.T, page, words string) string {
 	return regexp.MustCompile(`(?m)^   `).ReplaceAllString(example(t, page, words), "")
 }
 
+// setUpOn returns the commands that create a scope without DynamoDB, for a MinIO at this address.
+func setUpOn(t *testing.T, minio *servers.Server, address string) string {
+	return strings.NewReplacer(
+		"http://127.0.0.1:9000", address, "ID=minioadmin", "ID="+minio.AccessKey, "KEY=minioadmin", "KEY="+minio.SecretKey,
+	).Replace(example(t, servicesPage, "--issuer s3://"))
+}
+
 // The page for MinIO is enough to run the converter on a new MinIO. MinIO repeats a notification whose conversion has failed.
 func TestConvertOnMinIOWithAWebhook(t *testing.T) {
 	tier.Second(t)
@@ -41,11 +48,8 @@ func TestConvertOnMinIOWithAWebhook(t *testing.T) {
 		"PATH=" + scratch + ":" + filepath.Dir(installed.Client(t, "mc")) + ":" + os.Getenv("PATH"), "HOME=" + dir,
 		"AWS_EC2_METADATA_DISABLED=true", "MC_HOST_minio=" + alias.String(), "MC_UPDATE=off",
 	}
-	setUp := strings.NewReplacer(
-		"http://127.0.0.1:9000", minio.URL,
-		"ID=minioadmin", "ID="+minio.AccessKey, "KEY=minioadmin", "KEY="+minio.SecretKey,
-	).Replace(listItem(t, minioPage, "export BUCKET"))
-	exports, initialize, _ := strings.Cut(setUp, "s3fence init")
+	exports, initialize, _ := strings.Cut(setUpOn(t, minio, minio.URL), "s3fence init")
+	exports += "export BUCKET=bucket\n"
 	shell := func(script string, args ...string) *exec.Cmd {
 		cmd := exec.CommandContext(t.Context(), "sh", append([]string{"-ec", exports + script, "sh"}, args...)...)
 		cmd.Dir = dir

@@ -1,18 +1,13 @@
 """Worker.job, on the embedded store."""
 
-import os
 import pickle
-import signal
 import socket
-import subprocess
-import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from conftest import MINIO, command
 from events import read
-from test_docs import block
 from test_mirror import mirror, undeployed  # noqa: F401 (they are fixtures)
 from test_worker_url import add, assert_python_terms, listed
 
@@ -107,30 +102,3 @@ def test_silent_table(mirror, monkeypatch, timeout, want):  # noqa: F811
             s3fence.Worker(f"s3://{mirror.bucket}/out/").job(timeout=timeout),
         ):
             pytest.fail("the block has run without a token")
-
-
-ORDERS = """
-import os, signal
-
-def changed_orders():
-    return "abc"
-
-def read_order(order):
-    if order == "b":
-        os.kill(os.getpid(), signal.SIGTERM)
-    if os.environ.get("FAILS"):
-        raise OSError
-    return order.encode()
-"""
-
-
-@pytest.mark.skipif(not hasattr(signal, "SIGKILL"), reason="it needs signals")
-def test_service_of_the_manual(tmp_path):
-    (tmp_path / "orders.py").write_text(ORDERS)
-    (tmp_path / "service.py").write_text(block("reference/events.md", "## Jobs without an event", "python"))
-    service = [sys.executable, str(tmp_path / "service.py")]
-    assert subprocess.run(service, env={**os.environ, "FAILS": "1"}, capture_output=True, check=False).returncode == 1
-    assert listed() == []
-    replicas = [subprocess.Popen(service) for _ in range(2)]
-    assert [replica.wait() for replica in replicas] == [0, 0]
-    assert listed() == ["out/a.json", "out/b.json"]

@@ -2,8 +2,10 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"os"
 
@@ -22,6 +24,8 @@ func startGuide(name string) {
 	switch name {
 	case "guide converter":
 		guideMain()
+	case "guide service":
+		serviceMain()
 	case "guide fifo":
 		lambda.Start(w.SQS(handleFIFO))
 	case "guide fresh":
@@ -30,20 +34,29 @@ func startGuide(name string) {
 		lambda.Start(w.SQS(handleUpdate))
 	case "guide sequence":
 		lambda.Start(w.SQS(func(ctx context.Context, job *s3fence.Job, m events.SQSMessage) error {
-			key := "out/today"
-			body := s3fence.Bytes([]byte("fixed " + m.Body))
-			// docs/reference/events.md prints Sequence:
+			_, err := job.Put(ctx, "out/today", s3fence.Bytes([]byte("fixed "+m.Body)), &s3fence.PutOptions{Sequence: 2})
 			return err
 		}))
 	case "guide stream":
 		lambda.Start(w.Kafka(saveRecord))
 	case "guide replay":
-		// docs/reference/events.md prints Replay:
+		w, err := s3fence.NewWorker(client, "s3://"+bucket+"/out/", &s3fence.WorkerOptions{Replay: "rounding-fix"})
 		if err != nil {
 			log.Fatal(err)
 		}
 		lambda.Start(w.Kafka(saveRecord))
 	}
+}
+
+// listenFor gives the service a free port. It prints that address, and later that the server has begun to shut down.
+func listenFor(server *http.Server) net.Listener {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		log.Fatal(err)
+	}
+	server.RegisterOnShutdown(func() { fmt.Println("stopping") })
+	fmt.Println(l.Addr())
+	return l
 }
 
 func saveRecord(ctx context.Context, job *s3fence.Job, r events.KafkaRecord) error {

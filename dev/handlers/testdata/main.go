@@ -1,5 +1,4 @@
-// This program is the function that HANDLER names. The tests add the manual's programs to it, and replace
-// each comment "PAGE prints WORDS" with the example on that page that has those words.
+// This program is the function that HANDLER names. The tests add the manual's programs to it.
 package main
 
 import (

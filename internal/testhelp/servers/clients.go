@@ -58,6 +58,7 @@ var clients = []client{
 		"pandas==3.1.2", "pyarrow==27.0.0", "s3fs==2026.9.0")}},
 	{name: "awslambdaric", ways: []way{fromPyPI("awslambdaric", "awslambdaric==4.2.3; sys_platform == 'linux'", "boto3==1.45.14",
 		"aws-lambda-powertools==3.42.3")}},
+	{name: "celery", ways: []way{fromPyPI("celery", "celery==5.7.0")}},
 	{name: "s3cmd", anywhere: true, ways: []way{fromCondaForge("s3cmd", "python=3.15", "s3cmd=2.4.0")}},
 	{name: "duckdb", anywhere: true, ways: []way{fromCondaForge("duckdb", "duckdb-cli=1.5.1")}},
 	// DuckDB would download the extension at its first use of S3. This package has the file that
@@ -105,7 +106,7 @@ var clients = []client{
 // OpenTofu, terraform-provider-aws is a folder of plugins, s3a is a folder of jars. These are pythons too: duckdb-httpfs has DuckDB's shell and
 // its extension for S3, dataframes adds dask, polars and delta-rs, spark has PySpark and Java,
 // pytest has the tools and libraries for the Python package, airflow has Airflow and boto3,
-// aws1 has version 1 of the AWS CLI,
+// aws1 has version 1 of the AWS CLI, celery has only Celery,
 // awslambdaric has Lambda's runtime client, Powertools and boto3, storage has OpenDAL and TensorStore,
 // object-store has obstore and Lance, and barman has Barman. litestream comes with SQLite's shell, and
 // postgres is a folder of unpacked packages with PostgreSQL and pgBackRest, and old-barman one with Debian's Barman.
