@@ -7,9 +7,8 @@ import (
 
 // This file reads what adoptions have left in a named scope before its conversion.
 //
-// In release 0.4.0, an event that was pending when its key was adopted could write as a "stand-in": it
-// used the adoption's number, with a sequence that encodes the event's own number and sequence. Such
-// fence records are still read, but no longer written.
+// A "stand-in" is the fence record of an event that was pending when its key was adopted. It has the adoption's
+// number, with a sequence that encodes the event's own number and sequence. Such records are only read.
 const (
 	// standInMark follows the eventBytes in a stand-in's write id.
 	standInMark = "\x57\xa2\xd1\x40"

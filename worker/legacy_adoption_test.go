@@ -58,7 +58,7 @@ func TestStoredAdoptionMarks(t *testing.T) {
 	}
 }
 
-// Release 0.4.0 let event B write under the number of an adoption. The records are that release's.
+// Event B has written under the number of an adoption. The records are samples of the stored format.
 func TestStoredStandIn(t *testing.T) {
 	g, job := madeUp(t)
 	store := func(record string) {

@@ -172,7 +172,7 @@ func (c *consumer) put(ctx context.Context, j *worker.Job, name string) error {
 	return c.putAt(ctx, j, "out", name, 0)
 }
 
-// putUnmarked writes "out" as release 0.4.0 does.
+// putUnmarked writes "out" for the event of j, without a position.
 func (c *consumer) putUnmarked(ctx context.Context, j *worker.Job, name string) error {
 	return c.put(ctx, begin(c, c.worker(), j.Event()), name)
 }

@@ -119,8 +119,8 @@ func (s *ExclusiveScope) quietAfter(at time.Time, who string) {
 	}
 }
 
-// floorHolder is the holder id of the floor. The floor is stored as a permit because versions of
-// s3fence without hand-over support keep other holders' permits, and drop them all when they claim.
+// floorHolder is the holder id of the floor entry, which is stored among the permits. A claim that drops all
+// permits therefore drops it too, and Quiet can't be lowered afterwards.
 const floorHolder = "floor"
 
 // applyClaim makes number the owner. The new owner must wait until every permit is released, or its

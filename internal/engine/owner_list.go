@@ -153,7 +153,7 @@ func (g *Guard) readOwners(ctx context.Context, key string) (list ownersJSON, ob
 	case err != nil || list.Format != ownersFormat:
 		return ownersJSON{}, obj, fmt.Errorf("%w: %s: %w", ErrRejected, g.rootGuard.store.URL(key), ErrDamagedOwners)
 	}
-	// A scope that has had an owner since it was left is in use again, as after a repair by an earlier release.
+	// A scope that has had an owner since it was left is in use again.
 	if o := list.Owners; len(o) > 1 && o[0].Token == leftNumber && o[1].Start.After(o[0].Start) && !o[0].Start.IsZero() {
 		list.Owners = o[1:]
 	}

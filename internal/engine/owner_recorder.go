@@ -131,8 +131,8 @@ func (r *RunRecorder) swapEnd(ctx context.Context, v *ownersVersion, result RunR
 		me.Start = now
 		v.list.insert(r.tok, me)
 	}
-	// The entry is gone if the list was deleted or has overflowed. It has lost its mark if an earlier release has
-	// added a newer owner, whose result must stay unknown.
+	// The entry is gone if the list was deleted or has overflowed. If it has lost its mark, a newer owner that records
+	// no results has rewritten the list, and the scope's result must stay unknown.
 	i := v.list.index(r.tok)
 	if i < 0 || !v.list.Owners[i].Run || v.list.Owners[i].Resumable != r.Resumable {
 		return nil

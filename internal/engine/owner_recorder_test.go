@@ -115,7 +115,7 @@ func TestFullListKeepsTheLastResult(t *testing.T) {
 	})
 }
 
-// Release 0.17.0 drops the fields of runs when it adds an owner.
+// A writer that doesn't know the fields of runs drops them when it adds an owner.
 func TestRunThatHasLostItsMark(t *testing.T) {
 	t.Parallel()
 	withExclusiveFixture(t, func(e *exclusiveFixture) {

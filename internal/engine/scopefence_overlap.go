@@ -72,7 +72,7 @@ func (g *Guard) scopesNear(ctx context.Context, root, folder string, urls []stri
 			}
 			return func(ctx context.Context, yield func(string, error) bool) {
 				g.listScopes(ctx, root, folder, dir, skip, func(name string, err error) bool {
-					// Every fence counts, since release 0.4.0 can add prefixes to a later generation of a URL's scope.
+					// Every fence counts, since the stored fence of a URL's later generation may list further prefixes.
 					beside := folder != "scopes" && !slices.ContainsFunc(urls, func(url string) bool { return !scopename.Beside(name, url) })
 					return beside || yield(name, err)
 				})

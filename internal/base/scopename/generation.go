@@ -10,8 +10,8 @@ import (
 // The fence of a scope that was left stays, so a URL that gets a scope again needs another name. Its
 // scopes are numbered as generations, and the first has the name from [Of].
 
-// Later is the prefix of the names of all later generations. They are outside [Reserved], because release
-// 0.4.0 looks there only for names that it can compute, and reads the fences of all other scopes. It is as
+// Later is the prefix of the names of all later generations. They are outside [Reserved], because a check for
+// overlaps looks there only for names that it can compute, and reads the fences of all other scopes. It is as
 // long as Reserved, so the same path segments fit in a name.
 const Later = "s3fence/gen/"
 

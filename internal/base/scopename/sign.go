@@ -3,8 +3,8 @@ package scopename
 import "strings"
 
 // SignFolder is the prefix, in a bucket's top-level .s3fence/, that holds signs. A sign points to the fence
-// of a scope that owns a prefix in this bucket but has another root. The policies of earlier releases already
-// keep writers from deleting keys there that begin with "p".
+// of a scope that owns a prefix in this bucket but has another root. The name begins with "p", because the
+// printed policies keep writers from deleting such keys there.
 const SignFolder = "prefixes/"
 
 // Sign returns the name in SignFolder of the sign that the scope under home has for the prefix at url. It
