@@ -167,12 +167,12 @@ func TestGitHubRecipe(t *testing.T) {
 	r.action(11, workflowRun{run: 100})
 
 	r.build(41)
-	r.shell(0, "mv dist old-dist\n"+pipelineRecipe(t, "Rolling back by hand"))
+	r.shell(0, "mv dist old-dist\n"+earlierRecipe(t, "roll_back.sh"))
 	r.serves(41)
 
 	r.isBlocked("100.2", workflowRun{run: 1, id: 9101}) // the numbering has restarted
 	r.deploys(true, 101, workflowRun{run: 1, id: 9101, attempt: 2, with: map[string]string{"offset": "01000"}})
-	r.shell(0, submatch(t, "`(s3fence claim --show.*?)`", readDocs(t, "docs/reference/deploys.md"))+" | grep 'token 1001.2 '")
+	r.shell(0, "s3fence claim --show --scope s3://www/ | grep 'token 1001.2 '")
 }
 
 // A runner with neither s3fence nor Go builds it once. The next takes it from the cache.

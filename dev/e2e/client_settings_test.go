@@ -165,7 +165,7 @@ var settings = map[string][]setting{
 
 func TestEveryClientOptionHasARow(t *testing.T) {
 	t.Parallel()
-	page := readDocs(t, "docs/reference/client-settings.md")
+	page := readDocs(t, "docs/reference/go.md")
 	fields := 0
 	for field := range reflect.TypeFor[s3.Options]().Fields() {
 		if !field.IsExported() {
@@ -178,7 +178,7 @@ func TestEveryClientOptionHasARow(t *testing.T) {
 		}
 		for _, s := range uses {
 			if s.skips != "" && !strings.Contains(page, "`"+field.Name+"`") {
-				t.Errorf("client-settings.md does not say that %s is ignored", field.Name)
+				t.Errorf("docs/reference/go.md does not say that %s is ignored", field.Name)
 			}
 		}
 	}
@@ -231,7 +231,7 @@ func TestClientSettings(t *testing.T) {
 	}
 }
 
-// The settings of one call, and a signing region from middleware, behave as client-settings.md says.
+// The settings of one call, and a signing region from middleware, behave as docs/reference/go.md says.
 func TestSettingsOfACall(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()

@@ -14,7 +14,7 @@ const failing = `
 // A list of backups that ends early must not restore an older backup.
 func TestRestoreWithAFailingList(t *testing.T) {
 	t.Parallel()
-	recipe := submatch(t, "(?s)```sh\n(data=[^`]*barman-cloud-restore[^`]*)```", readDocs(t, "docs/recipes/backups.md"))
+	recipe := readDocs(t, "dev/engines/testdata/backups/barman_restore.sh")
 	followWithPath(t, os.Getenv("PATH"), failing+`
 		failing barman-cloud-backup-list older
 		failing barman-cloud-restore '>restored'
@@ -29,5 +29,5 @@ func TestRetentionWithAFailingDate(t *testing.T) {
 		echo rows | s3fence put --scope s3://bucket/sales/day=2020-01-01/ - s3://bucket/sales/day=2020-01-01/a
 		failing date
 		if bash -c "$RECIPE"; then exit 1; fi`,
-		append(embedded(t), "RECIPE="+blockOf(t, partitionsPage, "Retention and compaction", "bash")))
+		append(embedded(t), "RECIPE="+blockOf(t, partitionsPage, "Retention", "bash")))
 }

@@ -149,7 +149,7 @@ func TestDeploysWithAFailingProducer(t *testing.T) {
 	r.shell(0, "rm -r dist; mkdir dist old-dist; echo old >old-dist/index.html")
 	r.action(1, workflowRun{run: 2})
 	r.action(1, workflowRun{run: 3, with: map[string]string{"args": "", "run": "false | tee dist/index.html\ns3fence sync --delete dist s3://www/"}})
-	r.shell(12, `set +e; s3fence() { [ "$1" != claim ] && command s3fence "$@"; }`+"\n"+pipelineRecipe(t, "Rolling back by hand"))
+	r.shell(12, `set +e; s3fence() { [ "$1" != claim ] && command s3fence "$@"; }`+"\n"+earlierRecipe(t, "roll_back.sh"))
 	r.serves(1)
 }
 

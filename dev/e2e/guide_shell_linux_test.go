@@ -45,7 +45,7 @@ func TestRemovingTheTable(t *testing.T) {
 	script := strings.Join([]string{
 		"s3fence init",
 		"aws dynamodb delete-table --table-name s3fence && exit 1",
-		submatch(t, "(?s)```sh\n(aws dynamodb update-table.*?)```", readDocs(t, "docs/reference/operations.md")),
+		earlierRecipe(t, "delete_table.sh"),
 		`test "$(aws dynamodb list-tables --query 'length(TableNames)')" = 0`,
 	}, "\n")
 	follow(t, script, env)

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -65,16 +66,19 @@ files() { test "$(s3fence ls s3://bucket/sales/day=$1/ | sed 's/.* //' | xargs)"
 compacted() { files $1 '_SUCCESS merged.parquet'; }
 `
 
-// partitionsGuide returns the guide's set-up, and a script that saves its other blocks as files.
+// partitionsGuide returns the guide's set-up, and a script that saves its other blocks, and those of earlier guides, as files.
 func partitionsGuide(t *testing.T) (create, policy, save string) {
 	t.Helper()
-	names := []string{"set-up", "day", "delete", "load", "nightly", "tables", "backfill", "maintain", "compact", "alert", "existing"}
+	names := []string{"set-up", "day", "delete", "load", "nightly", "backfill", "retention", "alert", "existing"}
 	blocks := regexp.MustCompile("(?s)```(?:ba)?sh\n(.*?)```").FindAllStringSubmatch(readDocs(t, partitionsPage), -1)
 	if len(blocks) != len(names) {
 		t.Fatalf("the page has %d blocks of commands, want %d", len(blocks), len(names))
 	}
 	for i, name := range names {
 		save += "cat >" + name + ".sh <<'END'\n" + blocks[i][1] + "END\n"
+	}
+	for _, name := range []string{"tables.sh", "maintain.sh", "compact.sh"} {
+		save += "cat >" + name + " <<'END'\n" + earlierRecipe(t, name) + "END\n"
 	}
 	create, policy, _ = strings.Cut(blocks[0][1], "\n")
 	return create, policy, save
@@ -210,6 +214,69 @@ func TestPartitionsGuideUnderFaults(t *testing.T) {
 			followPartitions(t, anUploader(t), create, "FILES=3 sh day.sh load 2026-03-01", script)
 		})
 	}
+}
+
+// Retention deletes only expired days. It keeps and reports the partitions that other tools have named, however they sort.
+func TestPartitionsRetention(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	create, _, _ := partitionsGuide(t)
+	followPartitions(t, anUploader(t), create, `
+		sh day.sh load 2025-11-30
+		sh day.sh load 2026-03-01
+		bash retention.sh
+		holds 03-01=20
+
+		sh day.sh load 2025-11-29
+		exits 1 env AT='s3fence rm -r*' DO='exit 1' bash retention.sh
+		for day in __HIVE_DEFAULT_PARTITION__ 01-03-2026 '2025-11-28 00%3A00%3A00'; do
+			aws s3 cp day.sh "s3://bucket/sales/day=$day/rows"
+		done
+		exits 1 bash retention.sh 2>said
+		test "$(grep -c '^kept ' said)" = 3
+		test "$(s3fence ls -r s3://bucket/sales/ | grep -c /rows)" = 3
+		exits 1 s3fence ls s3://bucket/sales/day=2025-11-29/
+		test "$(s3fence status --json s3://bucket/sales/ | grep -c status-scope)" = 3`)
+}
+
+// partitionDays is the reader's module for the guide's loop. It has one file of ten rows for each of two days.
+const partitionDays = `
+cat >sales.py <<'END'
+import io, subprocess
+import pyarrow as pa, pyarrow.parquet as pq
+def changed_days(): return ["2026-03-01", "2026-03-02"]
+def read_day(day):
+    subprocess.check_call(["written", day])
+    file = io.BytesIO()
+    pq.write_table(pa.table({"row": range(10)}), file)
+    return file.getvalue()
+END
+`
+
+// The loop of Python blocks replaces the files of each day, with only the guide's policy. If it stalls, it leaves a newer run's day alone.
+func TestPartitionsInPythonBlocks(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	source, err := filepath.Abs("../../python/src")
+	if err != nil {
+		t.Fatal(err)
+	}
+	create, policy, _ := partitionsGuide(t)
+	a := aTableAccount(t)
+	a.paste(t, create)
+	a.assume(t, a.paste(t, strings.ReplaceAll(policy, "s3://bucket/", a.url)))
+	loop := strings.ReplaceAll(blockOf(t, partitionsPage, "Days that the job finds itself", "python"), `"bucket"`, `"`+a.bucket+`"`)
+	followPartitions(t, a.with("BOTO3", installed.Client(t, "pytest"), "PYTHONPATH", source), partitionDays, "cat >loop.py <<'END'\n"+loop+"END", `
+		sh day.sh load 2026-03-01
+		"$BOTO3" -B loop.py
+		holds 03-01=10 03-02=10
+		files 2026-03-01 '_SUCCESS rows.parquet'
+
+		stall 'written 2026-03-02' "$BOTO3" -B loop.py
+		replace 2026-03-02
+		sh day.sh load 2026-03-02
+		exits 1 resume
+		holds 03-01=10 03-02=20`)
 }
 
 func TestPartitionsOfAnExistingTable(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
@@ -83,6 +84,22 @@ func (r runner) serves(n int) {
 	}
 }
 
+// Copying the action over an older copy removes the files that no longer exist, which would break its build.
+func TestCopyOfTheAction(t *testing.T) {
+	t.Parallel()
+	installed.OnPath(t, "git")
+	newRunner(t).shell(0, `
+		mkdir -p s3fence site
+		cd s3fence; git init -q; touch kept.go; git add kept.go
+		git -c user.name=test -c user.email=test@example.com commit -qm first
+		cd ../site
+		sh -c "$COPY"
+		touch .github/s3fence/removed.go
+		sh -c "$COPY"
+		test "$(ls .github/s3fence)" = kept.go`,
+		"GIT_CONFIG_NOSYSTEM=1", "GIT_CONFIG_GLOBAL="+os.DevNull, "COPY="+submatch(t, "`([^`]*archive HEAD[^`]*)`", readDocs(t, "docs/pipelines.md")))
+}
+
 func TestGitLabRecipe(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -109,7 +126,7 @@ func TestGitLabRecipe(t *testing.T) {
 
 	// Downstream, build 99 may be the last to trigger a pipeline.
 	var trigger map[string]struct{ Variables map[string]string }
-	unmarshalYAML(t, pipelineRecipe(t, "Downstream pipelines"), &trigger)
+	unmarshalYAML(t, earlierRecipe(t, "downstream.yml"), &trigger)
 	passed := "CI_PIPELINE_IID=99; BUILD=" + trigger["trigger-deploy"].Variables["BUILD"] + "; CI_PIPELINE_IID=101\n"
 	r.shell(10, passed+strings.Replace(script, "$CI_PIPELINE_IID", "$BUILD", 1), fmt.Sprint("CI_JOB_ID=", id+1), "CI_JOB_URL=https://gitlab.example")
 

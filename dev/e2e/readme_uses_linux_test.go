@@ -18,7 +18,7 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
-// dynamoProgram is what a reader adds to the README's Go examples and to the manual's converter.
+// dynamoProgram is what a reader adds to the manual's Go samples and to the manual's converter.
 const dynamoProgram = `package main
 
 import (
@@ -80,6 +80,12 @@ func report() error {
 	%s
 }
 
+func readOrder(_ context.Context, key string) ([]byte, error) { return []byte("order " + key), nil }
+
+func service(ctx context.Context, key string) error {
+	%s
+}
+
 func byName() error {
 	%s
 }
@@ -98,7 +104,8 @@ func main() {
 	if len(os.Args) > 2 {
 		cfg.HTTPClient = interrupter{}
 	}
-	if err := map[string]func() error{"work": work, "report": report, "by-name": byName, "shared": shared, "tokens": tokens}[os.Args[1]](); err != nil {
+	order := func() error { return service(context.Background(), "7") }
+	if err := map[string]func() error{"order": order, "work": work, "report": report, "by-name": byName, "shared": shared, "tokens": tokens}[os.Args[1]](); err != nil {
 		log.Fatal(err)
 	}
 }
@@ -107,16 +114,16 @@ func main() {
 // tokenSample returns the body of the reference's function that takes a token in a shared scope.
 func tokenSample(t *testing.T) string {
 	t.Helper()
-	return submatch(t, `(?ms)^func Write\([^\n]*\n(.*?)^}`, readDocs(t, "docs/reference/go-tokens.md"))
+	return submatch(t, `(?ms)^func Write\([^\n]*\n(.*?)^}`, readDocs(t, "docs/reference/go.md"))
 }
 
-// goSamples returns the README's lines that create ctx and client, those of tokenSample that then create table and g,
-// and the reference's sample that needs all of them.
+// goSamples returns the lines that create ctx and client, those of tokenSample that then create table and g,
+// and a sample that needs all of them.
 func goSamples(t *testing.T) (client, table, exclusive string) {
 	t.Helper()
-	client, _, _ = strings.Cut(blockOf(t, "README.md", "Guard a Go program", "go"), "owner, err :=")
+	client, _, _ = strings.Cut(earlierRecipe(t, "own.txt"), "owner, err :=")
 	table, _, _ = strings.Cut(tokenSample(t), "token, err :=")
-	return client, table, blockOf(t, "docs/reference/exclusive.md", "Named scopes", "go")
+	return client, table, earlierRecipe(t, "exclusive_token.txt")
 }
 
 // goConverter returns the type and the method of the workers guide's converter.
@@ -134,10 +141,10 @@ func namedInit(t *testing.T) string {
 // dynamoSource writes that program for a bucket, and returns its file.
 func dynamoSource(t *testing.T, bucket string) string {
 	t.Helper()
-	report := blockOf(t, "README.md", "Guard a Go program", "go")
+	report := earlierRecipe(t, "own.txt")
 	client, table, exclusive := goSamples(t)
 	byName := strings.NewReplacer(`"s3://bucket/reports/"`, `"weekly"`, `"reports/total"`, `"totals/total"`).Replace(report)
-	source := fmt.Sprintf(dynamoProgram, goConverter(t), client, report, byName,
+	source := fmt.Sprintf(dynamoProgram, goConverter(t), client, report, blockOf(t, "README.md", "Guard a service", "go"), byName,
 		client, strings.Replace(tokenSample(t), "out/count", "shared/count", 1), client+table, exclusive)
 	source = strings.ReplaceAll(source, "s3://bucket", "s3://"+bucket)
 	name := filepath.Join(t.TempDir(), "main.go")
@@ -233,7 +240,8 @@ func TestUsesInOneBucket(t *testing.T) {
 		`"$PROGRAM" tokens interrupted || test $? = 1`,
 		"s3fence put --no-wait --scope weekly report.csv s3://bucket/weekly/after-signal",
 
-		blockOf(t, "README.md", "Guard a Lambda function", "sh"),
+		blockOf(t, "README.md", "Guard a service", "sh"),
+		`"$PROGRAM" order`,
 		`AWS_LAMBDA_RUNTIME_API=$RUNTIME "$PROGRAM" work || true`,
 		"s3fence init --workers --scope uploads s3://bucket/shared/",
 		`"$PROGRAM" shared`,
@@ -246,7 +254,7 @@ func TestUsesInOneBucket(t *testing.T) {
 		`interrupting report`, `interrupting tokens`, `status code: 410`, `(?m)^token +6\b`)
 
 	for key, want := range map[string]string{
-		"exports/report.csv": "second\n", "reports/total": "42", "totals/count": "7", "shared/count": "7", "out/day": "TUESDAY",
+		"exports/report.csv": "second\n", "reports/total": "42", "totals/count": "7", "shared/count": "7", "out/day": "TUESDAY", "out/7": "order 7",
 	} {
 		obj, err := client.GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: &key})
 		if err != nil {

@@ -105,7 +105,7 @@ func (s *story) runArray(entryPoint, text string, env ...string) {
 func TestRecipeArrayWithAPrefixForEachIndex(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	entryPoint := recipe(t, "### Array and indexed jobs", "sh")
+	entryPoint := earlierRecipe(t, "array_job.sh")
 	s := newStory(t)
 	s.runArray(entryPoint, "monday")
 	s.steppedMachine(false).child(entryPoint, 1, "broken", "CODE=3").end(3)

@@ -30,10 +30,10 @@ head -c 9000000 /dev/urandom >files/large
 s3fence put -r --scope $SCOPE files $FROM
 `
 
-func followRename(t *testing.T, section, from, to, script string) {
+func followRename(t *testing.T, file, from, to, script string) {
 	t.Helper()
 	u := anUploader(t).asAdmin()
-	commands := strings.ReplaceAll(blockOf(t, "docs/recipes/rename.md", section, "sh"), "s3://bucket/", u.url)
+	commands := strings.ReplaceAll(earlierRecipe(t, file), "s3://bucket/", u.url)
 	follow(t, renameSteps+script, u.with("RECIPE", commands, "SCOPE", u.url+"reports/", "FROM", u.url+from, "TO", u.url+to).environ())
 }
 
@@ -56,7 +56,7 @@ func TestRecipeRenameInsideAScope(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			followRename(t, "Inside a scope", "reports/draft/", "reports/final/", script)
+			followRename(t, "rename_inside.sh", "reports/draft/", "reports/final/", script)
 		})
 	}
 }
@@ -98,7 +98,7 @@ func TestRecipeRenameAScope(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			followRename(t, "The scope's own prefix", "reports/", "archive/", script)
+			followRename(t, "rename_scope.sh", "reports/", "archive/", script)
 		})
 	}
 }

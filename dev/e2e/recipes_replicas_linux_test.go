@@ -9,12 +9,10 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
-const replicasPage = "docs/recipes/replicas.md"
-
 // replicaCommands returns the recipe's command for a deploy, and the one that starts a replica.
 func replicaCommands(t *testing.T) (deploy, replica string) {
 	t.Helper()
-	deploy, replica, _ = strings.Cut(commandsOf(t, replicasPage), "\n")
+	deploy, replica, _ = strings.Cut(earlierRecipe(t, "replicas.sh"), "\n")
 	return deploy + "\n", replica
 }
 
@@ -48,7 +46,7 @@ func TestRecipeReplicas(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	deploy, replica := replicaCommands(t)
-	service := submatch(t, "(?s)```python\n(.*?)```", readDocs(t, replicasPage)) + replicaService
+	service := earlierRecipe(t, "replicas.py") + replicaService
 	for name, tt := range map[string]struct {
 		script string
 		prints []string

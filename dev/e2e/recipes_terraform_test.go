@@ -28,8 +28,7 @@ type terraformProject struct {
 func newTerraformProject(t *testing.T) terraformProject {
 	t.Helper()
 	installed.OnPath(t, "git")
-	script := submatch(t, "(?s)Save this script as `apply.sh`.*?```sh\n(.*?)```", readDocs(t, "docs/recipes/README.md"))
-	return terraformProject{newStory(t), recipe(t, "## Terraform", "hcl"), script, t.TempDir()}
+	return terraformProject{newStory(t), earlierRecipe(t, "terraform/backend.tf"), earlierRecipe(t, "terraform/apply.sh"), t.TempDir()}
 }
 
 // onMinIO moves the project to the bucket of u, and returns what adapts the recipe's text to that bucket.
@@ -100,10 +99,10 @@ func (p terraformProject) wantTuesday(key string) {
 func TestRecipeTerraform(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	for heading, key := range map[string]string{"## Terraform": "state/terraform.tfstate", "### Workspaces": "env:/staging/state/terraform.tfstate"} {
-		t.Run(strings.Trim(heading, "# "), func(t *testing.T) {
+	for name, key := range map[string]string{"run": "state/terraform.tfstate", "workspace": "env:/staging/state/terraform.tfstate"} {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p, script := newTerraformProject(t), recipe(t, heading, "sh")
+			p, script := newTerraformProject(t), earlierRecipe(t, "terraform/"+name+".sh")
 			zombie := p.machine(true)
 			first := p.apply(zombie, script, "monday")
 			zombie.awaitProvisioner()
@@ -128,7 +127,7 @@ func TestRecipeTerraform(t *testing.T) {
 func TestRecipeTerraformWithAnOlderCheckout(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	p, script := newTerraformProject(t), recipe(t, "## Terraform", "sh")
+	p, script := newTerraformProject(t), earlierRecipe(t, "terraform/run.sh")
 	older := p.machine(false)
 	p.push(older, "monday")
 	p.apply(p.machine(false), script, "tuesday").end(0)
@@ -146,7 +145,7 @@ func TestRecipeTerraformBesideAPlainApply(t *testing.T) {
 	t.Parallel()
 	u := aUser(t)
 	p := newTerraformProject(t)
-	script := p.onMinIO(u).Replace(recipe(t, "## Terraform", "sh"))
+	script := p.onMinIO(u).Replace(earlierRecipe(t, "terraform/run.sh"))
 	m := p.machine(true)
 	guarded := p.apply(m, script, "tuesday")
 	m.awaitProvisioner()
@@ -160,9 +159,9 @@ func TestRecipeTerraformBesideAPlainApply(t *testing.T) {
 func TestRecipeTerraformWorkspacePrefix(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	p, script := newTerraformProject(t), recipe(t, "## Terraform", "sh")
+	p, script := newTerraformProject(t), earlierRecipe(t, "terraform/run.sh")
 	m := p.machine(false)
-	p.apply(m, recipe(t, "### Workspaces", "sh"), "tuesday").end(0)
+	p.apply(m, earlierRecipe(t, "terraform/workspace.sh"), "tuesday").end(0)
 	if err := os.Remove(filepath.Join(m.dir, "begun")); err != nil {
 		t.Fatal(err)
 	}
@@ -213,7 +212,7 @@ func TestRecipeTerraformProvider(t *testing.T) {
 	p := newTerraformProject(t)
 	local := p.onMinIO(u)
 	p.env = append(p.env, "TF_CLI_ARGS_init=-plugin-dir="+plugins)
-	m, script := p.machine(false), local.Replace(recipe(t, "## Terraform", "sh"))
+	m, script := p.machine(false), local.Replace(earlierRecipe(t, "terraform/run.sh"))
 	for name, text := range providerProject {
 		p.write(filepath.Join(m.dir, name), local.Replace(strings.ReplaceAll(text, "REGISTRY", registries[0].Name())))
 	}
@@ -223,7 +222,7 @@ func TestRecipeTerraformProvider(t *testing.T) {
 	if refused.end(1); !strings.Contains(refused.stderr(), "StatusCode: 403") {
 		t.Errorf("without the endpoint, the provider did not get 403:\n%s", refused.stderr())
 	}
-	p.write(filepath.Join(m.dir, "provider.tf"), local.Replace(recipe(t, "### The AWS provider", "hcl")))
+	p.write(filepath.Join(m.dir, "provider.tf"), local.Replace(earlierRecipe(t, "terraform/provider.tf")))
 	p.apply(m, script, "tuesday").end(0)
 	u.run(t, 0, "^page", "cat", u.url+"site/index.html")
 	u.run(t, 0, "aws_s3_object", "cat", u.url+"state/terraform.tfstate")

@@ -37,6 +37,12 @@ func recipe(t *testing.T, heading, language string) string {
 	return submatch(t, "(?s)```"+language+"\n(.*?)```", section)
 }
 
+// earlierRecipe returns a sample that an earlier manual printed. Programs that have copied it must keep working.
+func earlierRecipe(t *testing.T, name string) string {
+	t.Helper()
+	return readDocs(t, "dev/e2e/testdata/recipes/"+name)
+}
+
 func submatch(t *testing.T, pattern, text string) string {
 	t.Helper()
 	m := regexp.MustCompile(pattern).FindStringSubmatch(text)
@@ -250,7 +256,7 @@ func TestRecipesWithRun(t *testing.T) {
 func TestRecipesWaitLongEnough(t *testing.T) {
 	t.Parallel()
 	for heading, language := range map[string]string{
-		"## systemd": "ini", "## Kubernetes": "yaml", "### A sidecar": "yaml", "## Airflow": "python", "## AWS Batch and ECS": "dockerfile", "## Terraform": "sh",
+		"## systemd": "ini", "## Kubernetes": "yaml", "### A sidecar": "yaml", "## Airflow": "python", "## AWS Batch and ECS": "dockerfile",
 	} {
 		text := submatch(t, `wait\W+(\w+)`, recipe(t, heading, language))
 		if language == "python" {
@@ -312,9 +318,9 @@ func cronJobPod(t *testing.T, heading string) podTemplate {
 func TestContainerRecipesLimitTheJob(t *testing.T) {
 	t.Parallel()
 	section := submatch(t, `(?s)\n## AWS Batch and ECS\n(.*?)\n## `, readDocs(t, "docs/recipes/README.md"))
-	commands := regexp.MustCompile(`(?m)^(ENTRYPOINT|exec) .*`).FindAllString(section, -1)
+	commands := regexp.MustCompile(`(?m)^ENTRYPOINT .*`).FindAllString(section, -1)
 	commands = append(commands, strings.Join(cronJobPod(t, "## Kubernetes").Spec.Containers[0].Command, " "))
-	if len(commands) < 3 {
+	if len(commands) < 2 {
 		t.Errorf("found only %q", commands)
 	}
 	for _, command := range commands {

@@ -138,7 +138,7 @@ func TestRunOfTwoScopesWithOneName(t *testing.T) {
 	u.run(t, 2, "both named twin", "run", u.url+"out/", other.url+"out/", "--", "true")
 }
 
-// nestingCaller calls the reference's function with work that succeeds, fails and panics.
+// nestingCaller calls the function of nested_owners.txt with work that succeeds, fails and panics.
 const nestingCaller = `package main
 
 import (
@@ -172,7 +172,6 @@ func main() {
 func TestSamplesOfNestedOwners(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	const page, title = "docs/reference/run.md", "Nested runs"
 	u := aUser(t)
 	inBucket := strings.NewReplacer(`"bucket"`, `"`+u.bucket+`"`, "s3://bucket/", u.url)
 	inEach := func(code int, says string) {
@@ -191,11 +190,11 @@ func TestSamplesOfNestedOwners(t *testing.T) {
 		}
 	}
 
-	prints("done", installed.Client(t, "pytest"), "-Bc", inBucket.Replace(blockOf(t, page, title, "python"))+"print('do' + 'ne')")
+	prints("done", installed.Client(t, "pytest"), "-Bc", inBucket.Replace(earlierRecipe(t, "nested_blocks.py"))+"print('do' + 'ne')")
 	u.run(t, 0, "^42$", "cat", u.url+"summary/total.csv")
 	inEach(0, "")
 
-	program := buildFromSources(t, inBucket.Replace(nestingCaller+blockOf(t, page, title, "go")))
+	program := buildFromSources(t, inBucket.Replace(nestingCaller+earlierRecipe(t, "nested_owners.txt")))
 	prints("no input\n", program, "fail")
 	inEach(1, "failed")
 	prints("<nil>\n", program, "write")

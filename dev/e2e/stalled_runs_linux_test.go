@@ -80,6 +80,8 @@ func convert(r io.Reader) ([]byte, error) {
 	return io.ReadAll(io.MultiReader(bytes.NewReader(work()), r))
 }
 
+func readOrder(context.Context, string) ([]byte, error) { return work(), nil }
+
 // deliver stands in for lambda.Start.
 func deliver(handler func(context.Context, events.SQSEvent) (events.SQSEventResponse, error)) {
 	build := os.Getenv("BUILD")
@@ -110,6 +112,8 @@ func sample(name string) error {
 	switch name {
 	case "own":
 		return Write(ctx, client, func(context.Context) ([]byte, error) { return work(), nil })
+	case "service":
+		return service(ctx, "day")
 	case "invocation":
 		return process(ctx, client, "bucket", "day")
 	case "worker":
@@ -133,6 +137,7 @@ func buildStalledPrograms(t *testing.T) string {
 	t.Helper()
 	client, table, exclusive := goSamples(t)
 	functions := submatch(t, `(?ms)^(func Write\(.*?^})`, readDocs(t, "docs/go.md"))
+	functions += "\nfunc service(ctx context.Context, key string) error {\n" + blockOf(t, "README.md", "Guard a service", "go") + "}"
 	for _, name := range []string{"fifo", "update"} {
 		functions += "\n" + strings.NewReplacer(
 			"func main(", "func "+name+"(", "lambda.Start(", "deliver(",
@@ -160,7 +165,6 @@ func waysToWrite(t *testing.T) map[string]wayToWrite {
 	const (
 		uploads         = "docs/uploads.md"
 		reports, report = "s3://bucket/reports/", "reports/report.csv"
-		concurrent      = "docs/reference/uploads.md"
 		workers         = "docs/workers.md"
 		stallsBefore    = "the last upload to start wins, however old its data is"
 		plainPut        = "a script that downloads, changes and uploads an object, because it can undo another run's update"
@@ -186,7 +190,7 @@ func waysToWrite(t *testing.T) map[string]wayToWrite {
 		},
 		"put --from-command in a shared scope": {
 			setUp: "s3fence init --workers --scope uploads " + reports, script: strings.Replace(fromCommand, reports+" ", "uploads ", 1), key: report,
-			page: concurrent, losesUpdates: "If two runs read and change the same object, both can succeed, and one update is lost",
+			page: uploads, losesUpdates: "If two runs read and change the same object, both can succeed, and one update is lost",
 		},
 		"put --token": {
 			script: strings.NewReplacer("python report.py", "work >report.csv", "today", "report").Replace(submatch(t, `(?s)(TOKEN=.*?today.csv)`, help)),
@@ -233,11 +237,15 @@ func waysToWrite(t *testing.T) map[string]wayToWrite {
 		},
 
 		"Own": {script: `"$SAMPLES" own`, key: "reports/today.csv", lease: reports},
+		"the README's service": {
+			setUp: blockOf(t, "README.md", "Guard a service", "sh"), script: `"$SAMPLES" service`, key: "out/day",
+			page: "README.md", losesUpdates: "If two calls read and change the same object, one update can be lost",
+		},
 		"a token in Go": {
 			setUp: namedInit(t), script: `"$SAMPLES" token`, key: "totals/count",
 		},
 		"a Go worker": {
-			setUp: blockOf(t, "README.md", "Guard a Lambda function", "sh"), script: upload + `"$SAMPLES" worker`, key: "out/day",
+			setUp: blockOf(t, "README.md", "Guard a service", "sh"), script: upload + `"$SAMPLES" worker`, key: "out/day",
 			page: workers, losesUpdates: handlers,
 		},
 		"a named worker": {
@@ -256,7 +264,7 @@ func waysToWrite(t *testing.T) map[string]wayToWrite {
 			key: "reports/today.csv", lease: reports,
 		},
 		"a Python worker": {
-			setUp: blockOf(t, "README.md", "Guard a Lambda function", "sh"),
+			setUp: blockOf(t, "README.md", "Guard a service", "sh"),
 			script: upload + inPython("def convert(data):\n    return work() + data\n"+blockOf(t, "README.md", "Guard a Lambda function", "python")+`
 s3_part = dict(bucket={"name": "bucket"}, object={"key": "in/day"})
 event = {"Records": [{"eventSource": "aws:s3", "eventName": "ObjectCreated:Put", "s3": s3_part}]}

@@ -144,7 +144,7 @@ const (
 	workerSection  = "Test a Python worker"
 )
 
-// refusalsTest has a reader's own tests of the three refusals and of the converter, beside the test of the page.
+// refusalsTest has a reader's own tests of the three refusals and of the converter, beside paused_owner.txt.
 const refusalsTest = `package main
 
 import (
@@ -209,7 +209,7 @@ func TestRefusals(t *testing.T) {
 }
 `
 
-// buildReadersTests compiles the Go tests of the page in a separate module, with the handler of a named worker.
+// buildReadersTests compiles a reader's Go tests in a separate module, with the handler of a named worker.
 // The module has our requirements, so that nothing needs to be downloaded.
 func buildReadersTests(t *testing.T) string {
 	t.Helper()
@@ -224,7 +224,7 @@ func buildReadersTests(t *testing.T) string {
 			fmt.Sprintf("require %s v0.0.0\nreplace %[1]s => %q\n", module, repository),
 		"go.sum":           readDocs(t, "go.sum"),
 		"main.go":          readDocs(t, namedConverter),
-		"main_test.go":     blockOf(t, testingPage, "Test Go code", "go"),
+		"main_test.go":     earlierRecipe(t, "paused_owner.txt"),
 		"refusals_test.go": refusalsTest,
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
@@ -281,14 +281,14 @@ func withOwnServers(t *testing.T, script, server string) string {
 func TestLocalTesting(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	const embedded, minio, moto, localStack = "The embedded store", "MinIO with dynalite", "moto", "LocalStack with dynalite"
+	const embedded, minio, moto, localStack = "The embedded store", "MinIO with dynalite", "moto", "LocalStack"
 	const miniStack = "MiniStack"
 	const prepare = "Prepare a server"
 	// The page's only other commands are those that test a job.
 	jobTests := "printf '#!/bin/sh\\necho data | aws s3 cp - s3://test/out/k\\n' >job.sh; chmod +x job.sh\n" +
 		commandsOf(t, testingPage, embedded, minio, moto, localStack, prepare, workerSection) +
 		fmt.Sprintf("cat >test_report.py <<'EOF'\n%sEOF\nPYTHONDONTWRITEBYTECODE=1 PYTHONPATH=$SOURCE '%s' -m pytest test_report.py\n",
-			blockOf(t, testingPage, "Test Python code", "python"), installed.Client(t, "pytest"))
+			earlierRecipe(t, "paused_block.py"), installed.Client(t, "pytest"))
 	source, err := filepath.Abs("../../python/src")
 	if err != nil {
 		t.Fatal(err)
@@ -310,11 +310,11 @@ func TestLocalTesting(t *testing.T) {
 			server := strings.ToLower(name)
 			serverstest.Require(t, server)
 			if server == "localstack" && os.Getenv("LOCALSTACK_ENDPOINT") != "" {
-				t.Skip("left out: the page starts its own LocalStack; run ./test localstack without LOCALSTACK_ENDPOINT")
+				t.Skip("left out: the recipe starts its own LocalStack; run ./test localstack without LOCALSTACK_ENDPOINT")
 			}
 			var start string
-			if section == miniStack {
-				start = readDocs(t, "dev/e2e/testdata/recipes/ministack.sh")
+			if section == miniStack || section == localStack {
+				start = earlierRecipe(t, server+".sh")
 			} else {
 				start = blockOf(t, testingPage, section, "sh")
 			}

@@ -29,11 +29,11 @@ func TestUploadsGuide(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	var blocks []string
-	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(readDocs(t, "docs/uploads.md", "docs/reference/uploads.md"), -1) {
+	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(readDocs(t, "docs/uploads.md"), -1) {
 		blocks = append(blocks, m[1])
 	}
 	if len(blocks) != 5 {
-		t.Fatalf("the pages have %d blocks of commands", len(blocks))
+		t.Fatalf("the page has %d blocks of commands", len(blocks))
 	}
 	setUp, output, generated, finished, shared := blocks[0], blocks[1], blocks[2], blocks[3], blocks[4]
 	const file = "s3fence put --issuer dynamodb://s3fence --scope s3://bucket/up/a.csv a.csv s3://bucket/up/a.csv"
@@ -103,7 +103,7 @@ func TestPolicyForTheScopeOfAFile(t *testing.T) {
 	allowed.run(t, 0, "deleted", "rm", "--scope", file, file)
 }
 
-// A program that follows go-tokens.md, with either client, writes one key in turns with the command.
+// A program that follows docs/reference/go.md, with either client, writes one key in turns with the command.
 func TestUploadPrograms(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -111,7 +111,7 @@ func TestUploadPrograms(t *testing.T) {
 	dir := t.TempDir()
 	withSDK := readDocs(t, "dev/e2e/testdata/upload/main.go")
 	address := submatch(t, `minio server --address (\S+)`, readDocs(t, "docs/test-your-code.md"))
-	minioLines := strings.Replace(blockOf(t, "docs/reference/go-tokens.md", "Upload with minio-go", "go"), address, strings.TrimPrefix(u.minio.URL, "http://"), 1)
+	minioLines := strings.Replace(blockOf(t, "docs/reference/go.md", "Upload with minio-go", "go"), address, strings.TrimPrefix(u.minio.URL, "http://"), 1)
 	withMinIO := strings.NewReplacer(
 		submatch(t, `(client := .*\n\tg := .*)`, withSDK), minioLines,
 		`"github.com/aws/aws-sdk-go-v2/service/s3"`, `"github.com/minio/minio-go/v7"; "github.com/minio/minio-go/v7/pkg/credentials"`,

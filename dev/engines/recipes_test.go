@@ -49,15 +49,18 @@ func TestAirflowRecipeInAnOutage(t *testing.T) {
 	}
 }
 
-// backupRecipe returns the only block of code in docs/recipes/backups.md that contains text.
+// backupRecipe returns the only file in testdata/backups that contains text. An earlier manual printed these
+// samples, and programs that have copied them must keep working.
 func (s *site) backupRecipe(text string) string {
 	s.Helper()
-	page, err := os.ReadFile("../../docs/recipes/backups.md")
+	names, err := filepath.Glob("testdata/backups/*")
 	s.check(err)
 	var found []string
-	for _, block := range regexp.MustCompile("(?s)```\\w+\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
-		if strings.Contains(block[1], text) {
-			found = append(found, block[1])
+	for _, name := range names {
+		block, err := os.ReadFile(name)
+		s.check(err)
+		if strings.Contains(string(block), text) {
+			found = append(found, string(block))
 		}
 	}
 	if len(found) != 1 {

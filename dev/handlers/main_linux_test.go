@@ -23,7 +23,7 @@ const (
 	goPage         = "docs/workers/go.md"
 	minioPage      = "docs/workers/minio.md"
 	eventsPage     = "docs/reference/events.md"
-	fileScopesPage = "docs/reference/file-scopes.md"
+	fileScopesPage = "docs/reference/exclusive.md"
 )
 
 // scratch holds the functions and the command.

@@ -107,10 +107,8 @@ func TestPrices(t *testing.T) {
 		"the named converter": {[]float64{convertTrips, convertDollars}, []float64{7, 8}},
 		"a named put":         {[]float64{trips[2], dollars[2], messageTrips, messageDollars}, []float64{7, 8, 7, 8}},
 		"a named update":      {[]float64{trips[3], dollars[3]}, []float64{9, 9}},
-		"an owner in Go": {
-			[]float64{dollars[0], trips[0], dollars[1], trips[1]}, printedPrices(t, `Go \| \$(\d+), with (\d+) .* \| \$(\d+), with (\d+)`),
-		},
-		"an owner in Python": {pricesOfABlock(t), printedPrices(t, `Python \| \$(\d+) \| \$(\d+)`)},
+		"an owner in Go":      {[]float64{dollars[0], dollars[1], trips[0], trips[1]}, append(printedPrices(t, filePrices), 27, 12)},
+		"an owner in Python":  {pricesOfABlock(t), printedPrices(t, filePrices)},
 	} {
 		for i, counted := range tt.counted {
 			if math.Abs(tt.want[i]-counted) > counted/5 {
@@ -124,6 +122,9 @@ func TestPrices(t *testing.T) {
 		t.Errorf("a file keeps %d objects, and the guide says three", kept)
 	}
 }
+
+// filePrices matches the prices of a new file and of a later write.
+const filePrices = `(?s)new\sfiles\scost\s\$(\d+).*?later\swrites\s\$(\d+)`
 
 // printedPrices returns the numbers that a pattern's groups match in fileScopesPage.
 func printedPrices(t *testing.T, pattern string) (numbers []float64) {

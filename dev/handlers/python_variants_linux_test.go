@@ -21,7 +21,7 @@ func pythonVariants(t *testing.T, owner string) map[string]string {
 		"variant_status.py":  inAccount(program(t, "owned/status.py")) + "work = int\n", // fails unless the message is a number
 		"variant_index.py":   inAccount(program(t, "owned/index.py")),
 		"variant_version.py": inAccount(program(t, "owned/version.py")),
-		"variant_batch.py":   inAccount(example(t, fileScopesPage, "kinesis")),
+		"variant_batch.py":   inAccount(program(t, "owned/batch.py")),
 		"variant_consume.py": strings.Replace(consumer, "from printed_job import rewrite", "", 1) + program(t, "owned/consume.py"),
 	}
 }

@@ -42,7 +42,7 @@ func TestRelease(t *testing.T) {
 				t.Errorf("the manual: %v; the checksums:\n%s", err, sums)
 			}
 			if p.format == "tar.gz" { // the changelog and the help point to these files
-				newShell(root).run(t, "ls docs/stores.md docs/reference/compatibility.md examples/audit/suspects.sql")
+				newShell(root).run(t, "ls docs/stores.md docs/reference/errors.md examples/audit/suspects.sql")
 			}
 			runMainJob(t, filepath.Join(root, p.bin), "v1.2.3")
 		})

@@ -22,7 +22,7 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
-// A setUp is an issuer and a store for the program of docs/reference/go-tokens.md.
+// A setUp is an issuer and a store for the program of docs/reference/go.md.
 type setUp struct{ issuer, store string }
 
 func (s setUp) String() string { return s.issuer + "," + s.store }
@@ -144,7 +144,7 @@ func (u *tokenUser) findsNothing() {
 // buildTokenProgram builds testdata/tokens. In each copy of the page's function, only the lines that create the issuer
 // and the Guard differ, and the literals that name the bucket, the table, the scope and the content.
 func buildTokenProgram(t *testing.T, endpoint string) string {
-	page := readFile(t, "../../docs/reference/go-tokens.md")
+	page := readFile(t, "../../docs/reference/go.md")
 	find := func(pattern string) string {
 		found := regexp.MustCompile(pattern).FindStringSubmatch(page)
 		if found == nil {

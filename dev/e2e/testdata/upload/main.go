@@ -1,4 +1,4 @@
-// Upload follows the section "Use tokens directly" of docs/reference/go-tokens.md. Its arguments are a file and a key.
+// Upload follows the section "Take tokens yourself" of docs/reference/go.md. Its arguments are a file and a key.
 package main
 
 import (

@@ -1,4 +1,4 @@
-// Tokens runs the function Write of docs/reference/go-tokens.md once for each of its further arguments, which are the
+// Tokens runs the function Write of docs/reference/go.md once for each of its further arguments, which are the
 // contents. TestTokenProgram builds it with a copy of that function for each set-up.
 //
 //	tokens SETUP BUCKET SCOPE CONTENT...

@@ -1,0 +1,5 @@
+trigger-deploy:
+  stage: deploy
+  variables:
+    BUILD: $CI_PIPELINE_IID
+  trigger: team/deploy

@@ -1,0 +1,1 @@
+s3fence init --scope s3://bucket/pg/

@@ -1,0 +1,1 @@
+pgbackrest --config=/etc/pgbackrest/direct.conf --stanza=shop restore
