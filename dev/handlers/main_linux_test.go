@@ -24,7 +24,7 @@ const (
 	minioPage      = "docs/workers/minio.md"
 	servicesPage   = "docs/workers/services.md"
 	eventsPage     = "docs/reference/events.md"
-	fileScopesPage = "docs/reference/file-scopes.md"
+	fileScopesPage = "docs/reference/exclusive.md"
 )
 
 // scratch holds the functions and the command.
