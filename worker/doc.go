@@ -9,7 +9,7 @@
 //
 // # What to use
 //
-// Choose by the source of the output, and write each key in only one of these ways. docs/workers/go.md has a function
+// Choose by the source of the output, and write each key in only one of these ways. docs/workers.md has a sample
 // for each.
 //
 //   - For the object that a notification names, use [Worker.S3Changes].
