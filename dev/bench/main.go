@@ -53,7 +53,7 @@ type settings struct {
 	tls, uncounted           bool
 	quick, takeover, calls   bool
 	events, release, single  bool
-	tokens                   bool
+	tokens, trips            bool
 	delay                    time.Duration
 	keys                     [2]int // of the two listings
 	out, dir, profile, label string
@@ -68,8 +68,10 @@ func benchMain(ctx context.Context, args []string) error {
 	f.BoolVar(&s.events, "events", false, "in place of the workloads, workers' events beside plain requests, and their updates beside plain If-Match; needs Node.js")
 	f.BoolVar(&s.single, "single", false, "in place of the workloads, one small upload that takes its own token, beside the other tools; needs Node.js")
 	f.BoolVar(&s.tokens, "tokens", false, "in place of the workloads, a token and a put, and put -r, in each kind of shared scope, beside plain PUTs and release 0.18.0; needs Node.js")
+	f.BoolVar(&s.trips, "trips", false, "in place of the workloads, the sequential round trips, requests and memory of each command and library call; "+
+		"-only takes rows and groups, and -out also writes FILE.requests; needs Linux, Node.js and python3")
 	f.BoolVar(&s.release, "release", false, "in each workload, also run s3fence as it was in the last release, or in the commit $S3FENCE_RELEASE")
-	f.IntVar(&s.runs, "runs", 0, "how many times each contestant runs (default 5)")
+	f.IntVar(&s.runs, "runs", 0, "how many times each contestant runs (default 5, and 1 with -trips)")
 	f.IntVar(&s.concurrency, "concurrency", 0, "how many files are sent at once (default: each program's own choice; the libraries send 16)")
 	f.DurationVar(&s.delay, "delay", 0, "the round trip to the store, such as 25ms")
 	f.StringVar(&s.only, "only", "", "the workloads to run, by name, comma-separated (default all)")
@@ -102,6 +104,12 @@ func benchMain(ctx context.Context, args []string) error {
 		s.mirrored = 500
 		s.big = 64 << 20
 	}
+	if s.trips {
+		runs = 1
+		if s.tls || s.delay > 0 {
+			return errors.New("-trips counts in a proxy and measures no time; remove -tls and -delay")
+		}
+	}
 	if s.small == 0 {
 		s.small = small
 	}
@@ -128,6 +136,10 @@ func bench(ctx context.Context, s settings) (err error) {
 	r.base = upload{bench: self, bucket: "bench", concurrency: s.concurrency}
 	if s.takeover || s.calls || s.events || s.tokens { // they need no other program
 		s.without = "mc,rclone,s5cmd,aws"
+	}
+	if s.trips {
+		s.without = "mc,aws"
+		s.only = "" // it names rows, not workloads
 	}
 	if r.tools, err = findTools(ctx, &r.base, self, split(s.without), os.Stderr); err != nil {
 		return err
@@ -182,6 +194,9 @@ func bench(ctx context.Context, s settings) (err error) {
 	}
 	if s.tokens {
 		return r.compareTokens(ctx, out)
+	}
+	if s.trips {
+		return r.countTrips(ctx, out)
 	}
 	if s.single {
 		return r.compareSingle(ctx, out)
