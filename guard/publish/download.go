@@ -19,7 +19,8 @@ import (
 type DownloadOptions struct {
 	// PartSize is how many bytes one request reads. Default: 16 MiB.
 	PartSize int64
-	// Concurrency is how many files are read concurrently. Default: 16.
+	// Concurrency is how many files are read concurrently. Default: 16, up to 256 if they are small, and fewer if
+	// the store throttles.
 	Concurrency int
 	// Progress, if set, is called with the number of bytes as they arrive, for all files together. It may be called concurrently.
 	Progress func(n int64)
@@ -43,9 +44,6 @@ func (p *Publisher) Download(ctx context.Context, m Manifest, dir string, opts *
 	d := setDownload{g: p.g, m: m}
 	if opts != nil {
 		d.o = *opts
-	}
-	if d.o.Concurrency <= 0 {
-		d.o.Concurrency = atOnce
 	}
 	if err := d.localize(); err != nil {
 		return err
@@ -146,7 +144,11 @@ func (d *setDownload) checkNoOtherFiles() error {
 func isTemporary(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), fspath.TempPrefix) }
 
 func (d *setDownload) fetch(ctx context.Context, into string) error {
-	return each(ctx, d.o.Concurrency, len(d.names), func(ctx context.Context, i int) error {
+	sizes := make([]int64, len(d.m.Files))
+	for i, f := range d.m.Files {
+		sizes[i] = f.Size
+	}
+	return each(ctx, d.o.Concurrency, sizes, func(ctx context.Context, i int) error {
 		if err := d.file(ctx, d.m.Files[i], d.names[i], into == ""); err != nil {
 			return fmt.Errorf("get %q: %w", d.m.Files[i].Name, err)
 		}

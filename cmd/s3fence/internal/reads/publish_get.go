@@ -119,7 +119,7 @@ func publishResolve(ctx context.Context, rd *Reader, url string, floor engine.Fl
 // PublishGetCommand returns the publish get command.
 func (rd *Reader) PublishGetCommand() *cli.Command {
 	var floor string
-	o := publish.DownloadOptions{Concurrency: cli.DefaultConcurrency}
+	var o publish.DownloadOptions
 	c := cli.Declare(traits.Command{NeedsExistingStore: true}, &cobra.Command{
 		Use:   "get DATASET DIR",
 		Short: "Download the current set",
@@ -139,13 +139,15 @@ that has a file or a symbolic link that is not in the set, such as a file of an 
 	})
 	f := c.Flags()
 	floorFlag(c.Command, &floor)
-	f.IntVar(&o.Concurrency, "concurrency", cli.DefaultConcurrency, "number of files to download concurrently")
+	f.IntVar(&o.Concurrency, "concurrency", cli.DefaultConcurrency, "")
+	cli.AdaptiveConcurrency(f, "number of files to download concurrently")
 	cli.PartSizeFlag(f, &o.PartSize, cli.MinDownloadPart, "part size for downloading large files", "16MiB")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		m := cli.ManyFlags{Recursive: true, Parallel: o.Concurrency}
 		if err := m.Check(f); err != nil {
 			return err
 		}
+		o.Concurrency = m.GivenConcurrency(f)
 		floor, err := readFloor(c, floor)
 		if err != nil {
 			return err

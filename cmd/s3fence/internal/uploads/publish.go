@@ -79,7 +79,8 @@ in put -r. If DIR has the same name as a subcommand, write it as a path, such as
 		f.Lookup(name).Usage = strings.TrimPrefix(f.Lookup(name).Usage, "with -r: ")
 	}
 	f.BoolVar(&p.NoFollow, "no-follow-symlinks", false, "skip symbolic links")
-	f.IntVar(&p.Concurrency, "concurrency", cli.DefaultConcurrency, "number of files to upload concurrently")
+	f.IntVar(&p.Concurrency, "concurrency", cli.DefaultConcurrency, "")
+	cli.AdaptiveConcurrency(f, "number of files to upload concurrently")
 	cli.PartSizeFlag(f, &p.PartSize, engine.MinPart, "part size for multipart uploads", "8MiB; 16MiB for files of 256MiB or more")
 	c.SSEFlags(&p.SSE, &p.SSEKMSKeyID)
 	c.WriteIDFlag(&p.WriteID)
@@ -91,6 +92,7 @@ in put -r. If DIR has the same name as a subcommand, write it as a path, such as
 		if err := m.Check(f); err != nil {
 			return err
 		}
+		p.Concurrency = m.GivenConcurrency(f)
 		if err := u.fromRun(c, &p.Sequence); err != nil {
 			return err
 		}

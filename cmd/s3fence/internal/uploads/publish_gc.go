@@ -75,7 +75,8 @@ versioned bucket, the data remains until a lifecycle rule expires the noncurrent
 	})
 	f := c.Flags()
 	f.DurationVar(&p.keep, "keep", publish.DefaultKeep, "how long to keep files for readers that are still using an older set; 0 keeps none")
-	f.IntVar(&p.Parallel, "concurrency", cli.DefaultConcurrency, "number of files to remove concurrently")
+	f.IntVar(&p.Parallel, "concurrency", cli.DefaultConcurrency, "")
+	cli.AdaptiveConcurrency(f, "number of files to remove concurrently")
 	c.DryRunFlag(&p.dryRun)
 	f.Lookup("dryrun").Usage = "show what would be removed, and remove nothing"
 	waits.Add(c)
@@ -86,6 +87,7 @@ versioned bucket, the data remains until a lifecycle rule expires the noncurrent
 		if p.keep < 0 {
 			return usage.Errorf("--keep %s is negative", p.keep)
 		}
+		p.Parallel = p.GivenConcurrency(f)
 		return publishGC(c.Context(), u, args[0], p)
 	}
 	return c
