@@ -31,7 +31,7 @@ func Run[T, R any](
 
 // RunSized is [Run] for items that transfer size bytes, or an unknown number if that is negative. If n is 0,
 // it chooses how many run concurrently: from [Start] up to [Most] while they are small and quick, and fewer
-// after [SlowDown] or if their HTTP client keeps too few connections.
+// after [SlowDown], if their HTTP client keeps too few connections, or if the process may open too few files.
 func RunSized[T, R any](
 	ctx context.Context, n int, items iter.Seq2[T, error], size func(T) int64, more func() bool, do func(ctx context.Context, nth int, item T) R,
 ) iter.Seq2[R, error] {
@@ -50,6 +50,7 @@ func RunSized[T, R any](
 			for range r.results {
 				// Discard the results of the items that were in progress.
 			}
+			r.window.close()
 		}()
 		for res := range r.results {
 			ok := yield(res.value, res.err)

@@ -32,6 +32,7 @@ const (
 // A window limits the items in progress. Only one goroutine may call enter, but any may call leave.
 type window struct {
 	adapts bool
+	budget int64         // see descriptorBudget
 	left   chan struct{} // signals that an item has left
 
 	mu      sync.Mutex
@@ -39,6 +40,7 @@ type window struct {
 	most    int     // items, for which the HTTP client keeps connections
 	items   int
 	bytes   int64
+	held    int64 // the window's part of descriptorsInUse
 	lastCut time.Time
 }
 
@@ -48,6 +50,7 @@ func newWindow(n int) *window {
 	w := &window{adapts: n <= 0, limit: float64(n), most: max(n, Most), left: make(chan struct{}, 1)}
 	if w.adapts {
 		w.limit = Start
+		w.budget = descriptorBudget()
 	}
 	return w
 }
@@ -63,15 +66,49 @@ func (w *window) weight(size int64) int64 {
 	return min(size, large)
 }
 
+// descriptors is how many descriptors an item of this weight counts as.
+func (w *window) descriptors(weight int64) int64 {
+	switch {
+	case !w.adapts:
+		return 0
+	case weight == large:
+		return perLargeItem
+	}
+	return perItem
+}
+
+// fits reports whether another item may start. The first few need no descriptors to be free, so a window
+// never waits for the items of another. The caller holds mu.
+func (w *window) fits(weight int64) bool {
+	if w.items >= min(int(w.limit), w.most) || w.bytes+weight > room {
+		return false
+	}
+	return !w.adapts || w.items < fewest || descriptorsInUse.Load()+w.descriptors(weight) <= w.budget
+}
+
+// hold counts n more descriptors, or fewer if n is negative. The caller holds mu.
+func (w *window) hold(n int64) {
+	w.held += n
+	descriptorsInUse.Add(n)
+}
+
+// close returns the descriptors of the items that have not left. Call it when no item is running.
+func (w *window) close() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.hold(-w.held)
+}
+
 // enter waits until an item fits, and returns how many are then in the window, or 0 if stop was
 // closed first.
 func (w *window) enter(weight int64, stop <-chan struct{}) int {
 	for {
 		w.mu.Lock()
-		if w.items < min(int(w.limit), w.most) && w.bytes+weight <= room {
+		if w.fits(weight) {
 			defer w.mu.Unlock()
 			w.items++
 			w.bytes += weight
+			w.hold(w.descriptors(weight))
 			return w.items
 		}
 		w.mu.Unlock()
@@ -90,6 +127,7 @@ func (w *window) leave(weight int64, took time.Duration) {
 	w.mu.Lock()
 	w.items--
 	w.bytes -= weight
+	w.hold(-w.descriptors(weight))
 	switch {
 	case !w.adapts:
 	case took > slow && w.limit >= Start:
