@@ -5,7 +5,10 @@ import (
 	"context"
 	"crypto/md5"
 	"encoding/base64"
+	"errors"
+	"fmt"
 	"io"
+	"sync"
 
 	"github.com/s3fence/s3fence/internal/base/rules"
 )
@@ -18,6 +21,9 @@ type CopyOptions struct {
 	// does the same for Tags. Default: keep the source's. Within a bucket, a copy that keeps the headers also
 	// keeps the source's KMS key, unless SSE is set.
 	ReplaceHeaders, ReplaceTags bool
+	// SeenETag is the source's ETag as the caller has read it earlier, even before the claim. The source is observed
+	// again in any case. If it still has that ETag, the copy saves a round trip. Default: none.
+	SeenETag string
 }
 
 // keepKMSKey gives the copy the KMS key of src, unless o names an encryption.
@@ -45,39 +51,78 @@ func (g *Guard) Copy(ctx context.Context, tok Token, key string, from CopyFrom, 
 	if opts != nil {
 		o = *opts
 	}
-	return g.copyObject(ctx, tok, key, from, o, true)
-}
-
-// copyObject is [Guard.Copy]. Unless compare is set, the caller checks the content of a large copy that is
-// already applied.
-func (g *Guard) copyObject(ctx context.Context, tok Token, key string, from CopyFrom, o CopyOptions, compare bool) (Result, error) {
 	src := copyOrigin{CopyFrom: from}
+	var background sync.WaitGroup
+	defer background.Wait()
 	err := CheckKey(from.Key)
-	if err == nil && tok.Home() != "" && !o.DryRun { // a previous owner may still write the source
+	if err == nil && tok.Home() != "" && !o.DryRun {
 		if err = CheckKey(key); err == nil {
-			_, _, err = g.enterScope(ctx, tok, g.store.URL(key), enterOptions{})
+			err = g.enterForCopy(ctx, tok, key, &background)
 		}
 	}
 	if err == nil {
-		return g.copyFrom(ctx, tok, key, src, o, compare)
+		return g.copyFrom(ctx, tok, key, src, o)
 	}
 	if g.noteRepeat(ctx, tok, key, o.PutOptions, err) {
 		// The token is stale, so this writes nothing. It fails if the source has changed since the first call.
-		if res, err := g.copyFrom(ctx, tok, key, src, o, compare); err == nil {
+		if res, err := g.copyFrom(ctx, tok, key, src, o); err == nil {
 			return res, nil
 		}
 	}
 	return Result{Key: key, URL: g.store.URL(key)}, naming("copy", src.url(g), err)
 }
 
+// enterForCopy claims the exclusive scope of tok for a copy to key, and waits for the previous owner, which may still
+// write the source. The caller waits for background before it returns.
+func (g *Guard) enterForCopy(ctx context.Context, tok Token, key string, background *sync.WaitGroup) error {
+	url := g.store.URL(key)
+	_, _, _, err := g.enterWith(ctx, tok, url, enterOptions{withPermit: true, background: background})
+	if r := refusalOf(err); r != nil && r.Reason == ErrStale {
+		r.Key = key
+		r.URL = url
+		g.nameOwner(ctx, tok, r)
+	}
+	return err
+}
+
+// whileObserving calls observe, which returns an object's ETag, and read, which is about the object with that ETag.
+// read must follow a response that has shown the ETag, so that a later conditional request reveals a replacement during
+// the read. If seen is such an ETag, both calls run concurrently, and read is repeated only if the ETag has changed.
+func whileObserving(seen string, observe func() (etag string, err error), read func(etag string)) error {
+	var early sync.WaitGroup
+	if seen != "" {
+		early.Go(func() { read(seen) })
+	}
+	etag, err := observe()
+	early.Wait()
+	if err == nil && (seen == "" || !sameETag(seen, etag)) {
+		read(etag)
+	}
+	return err
+}
+
+// refresh observes the origin, and reads its tags.
+func (o *copyOrigin) refresh(ctx context.Context, g *Guard, opts CopyOptions) error {
+	observe := func() (string, error) {
+		err := o.observe(ctx, g)
+		return o.object.ETag, err
+	}
+	return whileObserving(opts.SeenETag, observe, func(string) { o.readTags(ctx, g, opts) })
+}
+
 // copyFrom reads the source, and writes the copy.
-func (g *Guard) copyFrom(ctx context.Context, tok Token, key string, src copyOrigin, o CopyOptions, compare bool) (Result, error) {
-	fail := func(err error) (Result, error) {
+func (g *Guard) copyFrom(ctx context.Context, tok Token, key string, src copyOrigin, o CopyOptions) (Result, error) {
+	if err := src.refresh(ctx, g, o); err != nil {
 		return Result{Key: key, URL: g.store.URL(key)}, naming("copy", src.url(g), err)
 	}
-	err := src.observe(ctx, g)
-	if err != nil {
-		return fail(err)
+	return g.writeCopy(ctx, tok, key, src, o, true)
+}
+
+// writeCopy writes the copy of src, which has been observed, and whose tags have been read. Unless compare is set, the
+// caller checks the content of a large copy that is already applied.
+func (g *Guard) writeCopy(ctx context.Context, tok Token, key string, src copyOrigin, o CopyOptions, compare bool) (_ Result, err error) {
+	fail := func(err error) (Result, error) {
+		return Result{Key: key, URL: g.store.URL(key)}, naming("copy", src.url(g), err)
 	}
 	staged := IsOwn(src.Key) // a staged object's storage class was not chosen, nor its metadata verified
 	if !o.ReplaceHeaders {
@@ -94,7 +139,7 @@ func (g *Guard) copyFrom(ctx context.Context, tok Token, key string, src copyOri
 		}
 	}
 	if !o.ReplaceTags {
-		if o.Tags, err = src.tags(ctx, g); err != nil {
+		if o.Tags, err = src.keptTags(); err != nil {
 			return fail(err)
 		}
 	}
@@ -139,4 +184,43 @@ func (g *Guard) copyFrom(ctx context.Context, tok Token, key string, src copyOri
 		o.KnownMD5 = base64.StdEncoding.EncodeToString(sum[:])
 	}
 	return g.Put(ctx, tok, key, Bytes(b), &o.PutOptions)
+}
+
+// readTags reads the origin's tags for [copyOrigin.keptTags], unless opts replaces them. It may run concurrently
+// with [copyOrigin.observe].
+func (o *copyOrigin) readTags(ctx context.Context, g *Guard, opts CopyOptions) {
+	if opts.ReplaceTags {
+		return
+	}
+	store := o.Store
+	if store == nil {
+		store = g.store
+	}
+	c := call{g: g}
+	for {
+		o.tags, o.tagsErr = store.Tags(ctx, o.Key, o.VersionID)
+		if o.tagsErr == nil || errors.Is(o.tagsErr, ErrUnsupported) || errors.Is(o.tagsErr, ErrDenied) || classify(o.tagsErr) == moved {
+			return
+		}
+		if err := c.pause(ctx, o.tagsErr); err != nil {
+			o.tagsErr = notSentYet("read the tags", err)
+			return
+		}
+	}
+}
+
+// keptTags returns the tags that were read, or none if the store does not support tags.
+func (o *copyOrigin) keptTags() (map[string]string, error) {
+	err := o.tagsErr
+	switch {
+	case err == nil, errors.Is(err, ErrUnsupported):
+		return o.tags, nil
+	case !errors.Is(err, ErrDenied):
+		return nil, err
+	case o.object.TagCount > 0:
+		err = fmt.Errorf("the source has tags, and a copy needs s3:GetObjectTagging to keep them: %w", err)
+	default:
+		err = fmt.Errorf("%w: %w", ErrTagsDenied, err)
+	}
+	return nil, notSentYet("read the tags", err)
 }

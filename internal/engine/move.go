@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io"
+	"sync"
 )
 
 // MoveOptions configure a Move. The zero value of each field means its default.
@@ -32,26 +33,33 @@ func (g *Guard) Move(ctx context.Context, tok Token, key, source string, opts *M
 		o = *opts
 	}
 	from := cmp.Or(o.From, g)
-	info, err := g.sourceOfMove(ctx, tok, key, from, source, o.DryRun)
+	var background sync.WaitGroup
+	defer background.Wait()
+	var info Info
+	src := copyOrigin{CopyFrom: CopyFrom{Key: source}}
+	if from != g {
+		src.Store = from.store
+	}
+	if err = g.enterForMove(ctx, tok, key, from, source, o.DryRun, &background); err == nil {
+		info, err = from.sourceOfMove(ctx, tok, &src, o.CopyOptions)
+	}
 	if err != nil {
 		g.noteRepeat(ctx, tok, key, o.PutOptions, err)
 		return copied, deleted, err
 	}
-	if err := (&call{g: from}).unannotated(ctx, source, ""); err != nil {
-		return copied, deleted, err
-	}
-	remove := DeleteOptions{Sequence: o.Sequence, IfETag: info.ETag, DryRun: o.DryRun}
-	if err := from.rehearseDelete(ctx, tok, source, remove); ReasonOf(err) != "" {
-		g.noteRepeat(ctx, tok, key, o.PutOptions, err)
-		return copied, deleted, err
-	}
-	origin := CopyFrom{Key: source, ETag: info.ETag}
-	if from != g { // the KMS key may not be usable in another bucket
-		origin.Store = from.store
-	} else {
+	if from == g { // the KMS key may not be usable in another bucket
 		o.keepKMSKey(info.Object)
 	}
-	if copied, err = g.copyObject(ctx, tok, key, origin, o.CopyOptions, false); err != nil {
+	src.ETag = info.ETag
+	if OfWorkers(tok) { // the rehearsal may have waited for an interrupted write of the source
+		err = src.refresh(ctx, g, o.CopyOptions)
+	} else {
+		err = src.accept(info.Object)
+	}
+	if err != nil {
+		return Result{Key: key, URL: g.store.URL(key)}, deleted, naming("copy", info.URL, err)
+	}
+	if copied, err = g.writeCopy(ctx, tok, key, src, o.CopyOptions, false); err != nil {
 		return copied, deleted, err
 	}
 	if copied.Outcome == AlreadyApplied && !o.WriteID.IsZero() {
@@ -60,34 +68,63 @@ func (g *Guard) Move(ctx context.Context, tok Token, key, source string, opts *M
 			return copied, deleted, err
 		}
 	}
-	deleted, err = from.Delete(ctx, tok, source, &remove)
+	deleted, err = from.Delete(ctx, tok, source, new(o.deleteOf(info.ETag)))
 	return copied, deleted, err
 }
 
-// sourceOfMove observes the source. In an exclusive scope it first waits for the previous owner, which
-// may still write it.
-func (g *Guard) sourceOfMove(ctx context.Context, tok Token, key string, from *Guard, source string, dryRun bool) (Info, error) {
+// enterForMove refuses keys that can't be moved. In an exclusive scope it then does what [Guard.enterForCopy] does.
+func (g *Guard) enterForMove(ctx context.Context, tok Token, key string, from *Guard, source string, dryRun bool, background *sync.WaitGroup) error {
 	url := g.store.URL(key)
 	sourceURL := from.store.URL(source)
 	if err := cmp.Or(CheckKey(key), CheckKey(source)); err != nil {
-		return Info{}, naming("move", sourceURL, err)
+		return naming("move", sourceURL, err)
 	}
 	if url == sourceURL {
-		return Info{}, invalid("%s and its copy are the same object", url)
+		return invalid("%s and its copy are the same object", url)
 	}
 	if err := cmp.Or(g.CheckPath(ctx, key), from.CheckPath(ctx, source), g.checkDistinct(ctx, url, sourceURL)); err != nil {
-		return Info{}, err
+		return err
 	}
-	if tok.Home() != "" && !dryRun {
-		// A source outside the scope is refused before the claim, which would fence out the current owner.
-		if _, _, err := from.enterScope(ctx, tok, sourceURL, enterOptions{dryRun: true}); err != nil {
-			return Info{}, err
-		}
-		if _, _, err := g.enterScope(ctx, tok, url, enterOptions{}); err != nil {
-			return Info{}, err
-		}
+	if tok.Home() == "" || dryRun {
+		return nil
 	}
-	return from.Stat(ctx, source)
+	// A source outside the scope is refused before the claim, which would fence out the current owner.
+	if _, _, err := from.enterScope(ctx, tok, sourceURL, enterOptions{dryRun: true}); err != nil {
+		return err
+	}
+	return g.enterForCopy(ctx, tok, key, background)
+}
+
+// sourceOfMove observes src, which is in the Guard's bucket. It refuses a source that tok may not delete, or whose
+// annotations would be lost. In an exclusive scope, it also reads the source's tags.
+func (g *Guard) sourceOfMove(ctx context.Context, tok Token, src *copyOrigin, o CopyOptions) (info Info, err error) {
+	observe := func() (string, error) {
+		var err error
+		info, err = g.Stat(ctx, src.Key)
+		return info.ETag, err
+	}
+	var annotated, rehearsed error
+	read := func(etag string) {
+		var reads sync.WaitGroup
+		defer reads.Wait()
+		reads.Go(func() { annotated = (&call{g: g}).unannotated(ctx, src.Key, "") })
+		if !OfWorkers(tok) {
+			reads.Go(func() { src.readTags(ctx, g, o) })
+		}
+		rehearsed = g.rehearseDelete(ctx, tok, src.Key, o.deleteOf(etag))
+	}
+	if err := whileObserving(o.SeenETag, observe, read); err != nil {
+		return info, err
+	}
+	if ReasonOf(rehearsed) == "" { // the copy or the delete reports any other error
+		rehearsed = nil
+	}
+	return info, cmp.Or(annotated, rehearsed)
+}
+
+// deleteOf returns the options of a move's delete, for a source with this ETag.
+func (o CopyOptions) deleteOf(etag string) DeleteOptions {
+	return DeleteOptions{Sequence: o.Sequence, IfETag: etag, DryRun: o.DryRun}
 }
 
 // checkCopied refuses to finish a repeated move unless the copy at key has the bytes of the
