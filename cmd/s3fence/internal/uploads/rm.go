@@ -1,6 +1,7 @@
 package uploads
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
+	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
@@ -57,6 +59,7 @@ URL is not a pattern. If it contains * or ? and names no object, -r and --absent
 	})
 	f := c.Flags()
 	m.Add(f)
+	cli.AdaptiveConcurrency(f, "with -r: number of objects to delete concurrently")
 	wait.Add(c)
 	f.BoolVar(&o.Absent, "absent", false, "succeed even if there is no object; in a shared scope, older tokens then can't create it")
 	f.StringVar(&o.IfETag, "if-match", "", "delete only if the object still has this `ETAG`")
@@ -82,6 +85,7 @@ URL is not a pattern. If it contains * or ? and names no object, -r and --absent
 		if err := u.fromRun(c, &o.Sequence); err != nil {
 			return err
 		}
+		m.Parallel = m.GivenConcurrency(f)
 		var removal miniolist.Removal
 		return runVerb(c.Context(), u, verb{
 			op: "rm", doing: "deleting", dryRun: o.DryRun,
@@ -101,7 +105,9 @@ URL is not a pattern. If it contains * or ? and names no object, -r and --absent
 			},
 			keys: func(ctx context.Context, g *engine.Guard, key string) iter.Seq2[string, error] {
 				removal = miniolist.Removal{Guard: g, Prefix: s3text.Folder(key)}
-				return removal.Keys(dirsync.Keys(ctx, g, key, engine.WalkOptions{Concurrency: m.Parallel}))
+				// If the listing has no fence records, as on AWS, the walk sends a HEAD for each key, and must keep up with the deletes.
+				heads := cmp.Or(m.Parallel, pool.Widest()/4)
+				return removal.Keys(dirsync.Keys(ctx, g, key, engine.WalkOptions{Concurrency: heads}))
 			},
 			after: func(ctx context.Context, at cli.Location) error {
 				return checkNothingRemains(ctx, u, &removal, at, o.DryRun)
