@@ -138,8 +138,8 @@ func TestRoundTripsOfPutOnMinIO(t *testing.T) {
 		})
 	}
 	inNewScope("a directory makes the first claim", func(j bucketJob, url string) {
-		if n, _ := j.trips("put", "-r", "--token", j.unclaimedToken(url), dir, url); n > 6 {
-			j.Errorf("%d round trips before the first PUT, want at most 6", n)
+		if n, _ := j.trips("put", "-r", "--token", j.unclaimedToken(url), dir, url); n > 5 {
+			j.Errorf("%d round trips before the first PUT, want at most 5", n)
 		}
 	})
 	inNewScope("a newer owner claims before the directory", func(j bucketJob, url string) {
@@ -175,8 +175,11 @@ func TestRoundTripsOfPutOnMinIO(t *testing.T) {
 		newer.succeeds("claim", "--no-wait", "--scope", url)
 	})
 	inNewScope("a directory joins the owner", func(j bucketJob, url string) {
+		if n, _ := j.trips("put", "-r", "--token", j.succeeds("token", "issue", "--scope", url), dir, url); n > 4 {
+			j.Errorf("%d round trips before the first PUT, want at most 4", n)
+		}
 		if n, _ := j.trips("put", "-r", "--token", j.succeeds("token", "issue", "--scope", url), dir, url); n > 5 {
-			j.Errorf("%d round trips before the first PUT, want at most 5", n)
+			j.Errorf("%d round trips before the first replacement, want at most 5", n)
 		}
 	})
 	inNewScope("a tree takes its token", func(j bucketJob, url string) {
@@ -187,6 +190,7 @@ func TestRoundTripsOfPutOnMinIO(t *testing.T) {
 				j.Fatal(err)
 			}
 		}
+		j.succeeds("put", "--scope", url, file, url) // in an empty prefix, no directory would be listed
 		if n, _ := j.trips("put", "-r", "--scope", url, tree, url); n > 8 {
 			j.Errorf("%d round trips before the first PUT, want at most 8", n)
 		}

@@ -8,6 +8,8 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
+	"sync"
 
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/engine"
@@ -72,6 +74,34 @@ func CheckWrites(ctx context.Context, g *engine.Guard, keys iter.Seq[string]) er
 		}
 	}
 	return nil
+}
+
+// IsVacant reports whether prefix is known to have no keys, not even hidden ones. [CheckWrites] then accepts any keys
+// under it. An empty listing shows that only if nothing hides the prefix itself, and the bucket has never kept versions,
+// because a delete marker hides keys without being listed.
+func IsVacant(ctx context.Context, g *engine.Guard, prefix string) bool {
+	var reads sync.WaitGroup
+	defer reads.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var unversioned bool
+	reads.Go(func() {
+		settings, _ := g.Store().Settings(ctx) // after an error, versioning is unknown
+		unversioned = settings.Versioning == engine.VersioningOff
+	})
+	visible := prefix == ""
+	if !visible {
+		reads.Go(func() {
+			_, err := g.Stat(ctx, strings.TrimSuffix(prefix, "/"))
+			visible = errors.Is(err, engine.ErrNotFound)
+		})
+	}
+	url, err := first(ctx, g, prefix, &engine.WalkOptions{Delimiter: "/", FirstPage: 2, Listed: true, Tombstones: true, NoMetadata: true})
+	if url != "" || err != nil {
+		return false
+	}
+	reads.Wait()
+	return unversioned && visible
 }
 
 // pageSize is the number of entries that one request lists.

@@ -55,7 +55,7 @@ func putMany(ctx context.Context, u *Uploader, dir, dst string, p putFlags) erro
 		return err
 	}
 	u.scopes.Journals = journal != nil
-	claimed := false
+	var claimed, vacant bool
 	who, j, err := u.begin(ctx, journal, p, run, func() (heldToken, error) {
 		taken, err := u.takeFor(ctx, g, at, p.DryRun, func(scope string) (err error) {
 			o := &dirsync.UploadOptions{Walk: p.Walk, Put: p.PutOptions}
@@ -68,7 +68,8 @@ func putMany(ctx context.Context, u *Uploader, dir, dst string, p putFlags) erro
 			if err := anySendable(ctx, dir, p.Walk, at.Key); err != nil {
 				return err
 			}
-			return u.checkTreeHidesNothing(ctx, g, dir, p.Walk, at)
+			vacant, err = u.checkTreeHidesNothing(ctx, g, dir, p.Walk, at)
+			return err
 		})
 		if err == nil {
 			claimed, err = taken.ClaimForUpload(ctx)
@@ -95,6 +96,7 @@ func putMany(ctx context.Context, u *Uploader, dir, dst string, p putFlags) erro
 	}
 	o := uploadOptions(p, j, bar)
 	o.Claimed = claimed
+	o.ExpectNew = vacant
 	for res, err := range dirsync.Upload(ctx, g, who.tok, dirsync.Dir(dir), at.Key, o) {
 		if !t.Transferred(ctx, res, err, result(res, err)) {
 			break

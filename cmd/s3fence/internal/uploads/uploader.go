@@ -12,7 +12,7 @@ type Uploader struct {
 	scopes   *cli.Scopes
 	reporter *cli.Reporter
 
-	early earlyCheck
+	early earlyReads
 }
 
 // New returns an Uploader.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/internal/dirsync"
@@ -23,7 +24,10 @@ func (u *Uploader) checkHidesNothing(ctx context.Context, g *engine.Guard, at cl
 			return miniolist.CheckNew(ctx, g, at.Key)
 		}
 	}
-	return u.scopes.Current.PrefetchDuring(ctx, g, at.Bucket, func() error { return u.checkWrite(ctx, g, at) })
+	return u.scopes.Current.PrefetchDuring(ctx, g, at.Bucket, func() error {
+		_, err := u.hiding(ctx, g, at).wait()
+		return err
+	})
 }
 
 // checkDestination is [Uploader.checkHidesNothing] for a command that also accepts a prefix as its destination.
@@ -36,18 +40,37 @@ func (u *Uploader) checkDestination(ctx context.Context, g *engine.Guard, at cli
 	return err
 }
 
-// checkTreeHidesNothing refuses a directory if the object of one of its files would hide a prefix.
-func (u *Uploader) checkTreeHidesNothing(ctx context.Context, g *engine.Guard, dir string, w dirsync.Walk, at cli.Location) error {
+// checkTreeHidesNothing refuses a directory if the object of one of its files would hide a prefix. vacant
+// reports whether the check has found nothing under at.
+func (u *Uploader) checkTreeHidesNothing(ctx context.Context, g *engine.Guard, dir string, w dirsync.Walk, at cli.Location) (vacant bool, err error) {
 	if !u.stores.StoreMayHide(ctx, at.Bucket) {
-		return nil
+		return false, nil
+	}
+	startedEarly := u.early.vacancy.at == at
+	vacancy := u.vacancy(ctx, g, at)
+	checking, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var waiting sync.WaitGroup
+	waiting.Go(func() {
+		if vacant, _ = vacancy.wait(); vacant {
+			cancel()
+		}
+	})
+	if startedEarly { // a command with a token has no lookup, so waiting first would cost it a round trip
+		waiting.Wait()
 	}
 	keys := func(yield func(string) bool) {
-		for f, err := range dirsync.Dir(dir).Files(ctx, withoutWarnings(w)) {
+		for f, err := range dirsync.Dir(dir).Files(checking, withoutWarnings(w)) {
 			key := at.Key + f.Name
 			if cmp.Or(err, f.Err, engine.CheckKey(key)) == nil && !yield(key) { // the upload reports errors
 				return
 			}
 		}
 	}
-	return u.scopes.Current.PrefetchDuring(ctx, g, at.Bucket, func() error { return miniolist.CheckWrites(ctx, g, keys) })
+	err = u.scopes.Current.PrefetchDuring(ctx, g, at.Bucket, func() error { return miniolist.CheckWrites(checking, g, keys) })
+	waiting.Wait()
+	if vacant && !errors.Is(err, miniolist.ErrHides) {
+		return true, nil
+	}
+	return false, err
 }

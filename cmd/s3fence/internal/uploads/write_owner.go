@@ -32,13 +32,19 @@ type heldToken struct {
 func (u *Uploader) owner(ctx context.Context, g *engine.Guard, at cli.Location, dryRun bool, check func(scope string) error) (heldToken, error) {
 	o, err := u.takeFor(ctx, g, at, dryRun, check)
 	if err == nil {
-		// A retried write finds out itself whether it was applied before the newer owner took over. A delete can't.
-		repeated := !o.Fresh && !u.proc.Cmd.WriteID.IsZero() && (u.proc.Cmd.Traits.Writes || !u.proc.Cmd.Traits.Deletes)
-		if err = o.Claim(ctx); errors.Is(err, engine.ErrStale) && repeated {
-			err = nil
-		}
+		err = u.claim(ctx, o)
 	}
 	return heldToken{o.Token, o.Fresh}, err
+}
+
+// claim claims the scope of o, and waits for the previous owner.
+func (u *Uploader) claim(ctx context.Context, o *owner.Owner) error {
+	// A retried write finds out itself whether it was applied before the newer owner took over. A delete can't.
+	repeated := !o.Fresh && !u.proc.Cmd.WriteID.IsZero() && (u.proc.Cmd.Traits.Writes || !u.proc.Cmd.Traits.Deletes)
+	if err := o.Claim(ctx); !errors.Is(err, engine.ErrStale) || !repeated {
+		return err
+	}
+	return nil
 }
 
 // takeFor is [Uploader.owner] without the claim, which a write makes by itself.
