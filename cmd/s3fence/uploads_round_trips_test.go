@@ -246,14 +246,16 @@ func (c plainLister) Do(r *http.Request) (*http.Response, error) {
 func TestRoundTripsOfRecursiveDelete(t *testing.T) {
 	tier.Second(t)
 	inScope := claimedScopes(t)
-	const keys = 1000
-	for name, onAWS := range map[string]bool{"on MinIO": false, "as on AWS": true} {
+	for name, c := range map[string]struct {
+		onAWS      bool
+		keys, most int
+	}{"on MinIO": {false, 100, 13}, "as on AWS": {true, 1000, 35}} {
 		inScope(name, func(s claimedScope) {
-			for i := range keys {
+			for i := range c.keys {
 				s.plant(fmt.Sprint(i), "", "")
 			}
 			client := s.delayed()
-			if onAWS {
+			if c.onAWS {
 				client = s3.New(client.Options(), func(o *s3.Options) {
 					o.HTTPClient = plainLister{&meter{minio: s.minio, via: s.via}}
 					o.BaseEndpoint = nil
@@ -265,13 +267,13 @@ func TestRoundTripsOfRecursiveDelete(t *testing.T) {
 				at.Bucket = func(_ context.Context, name string) (site.Bucket, error) { return site.Remote(client, name, nil) }
 			}
 			begun := time.Now()
-			if code := a.main(s.Context(), []string{"rm", "-r", "--scope", s.url, s.url}); code != 0 || !strings.Contains(out.String(), fmt.Sprint("deleted ", keys, ",")) {
+			if code := a.main(s.Context(), []string{"rm", "-r", "--scope", s.url, s.url}); code != 0 || !strings.Contains(out.String(), fmt.Sprint("deleted ", c.keys, ",")) {
 				s.Fatalf("exit code %d: %.300s", code, &out)
 			}
-			n := time.Since(begun) / bubble.RoundTrip
+			n := int(time.Since(begun) / bubble.RoundTrip)
 			s.Logf("%d round trips", n)
-			if n > 35 {
-				s.Error("want at most 35")
+			if n > c.most {
+				s.Errorf("want at most %d", c.most)
 			}
 		})
 	}
