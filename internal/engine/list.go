@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,18 +27,24 @@ type WalkOptions struct {
 	// no metadata, the Metadata of an Info is nil, and the Info does not show whether there is a fence
 	// record. Default: each object without metadata in the listing is read with a HEAD.
 	Listed bool
+	// NeedsHead limits the HEAD requests to the objects of some sizes. The others are yielded as with Listed.
+	// Default: every size needs one.
+	NeedsHead func(size int64) bool
 	// NoMetadata does not ask for metadata in the listing, which takes MinIO three times as long.
 	// Default: it is asked for.
 	NoMetadata bool
 	// Concurrency is how many HEAD requests run concurrently, if the listing does not have the fence
-	// records. At most 4,096 do. Default: 16.
+	// records, and how many objects are held for the caller. The limit is 4,096. Default: it adapts to the store, as
+	// in [pool.RunSized]. With Listed, or in an item of another pool, it is 16.
 	Concurrency int
+	// Splits yields keys in ascending order, about [RangeKeys] objects apart. On AWS, the ranges between them are
+	// listed concurrently. They change only the cost of the walk, so they may be guesses. They are ignored with a
+	// Delimiter. Default: the pages are listed one after another.
+	Splits iter.Seq[string]
 	// FirstPage and Scans are as in [ListOptions].
 	FirstPage int32
 	Scans     *Scans
 }
-
-const defaultWalkers = 16
 
 // Walk yields the objects whose keys begin with prefix, in the byte order of their keys,
 // each with its fence state as in [Guard.Stat]. An Info with Prefix set represents all keys
@@ -45,27 +52,27 @@ const defaultWalkers = 16
 //
 // An object with a corrupt record is yielded with [ErrCorruptRecord], and the walk continues
 // if the caller does. An object that was deleted after it was listed is skipped. Any other
-// error ends the walk: the store's, or the context's. Walk holds at most Concurrency objects
-// at a time.
+// error ends the walk: the store's, or the context's.
 func (g *Guard) Walk(ctx context.Context, prefix string, opts *WalkOptions) iter.Seq2[Info, error] {
 	var o WalkOptions
 	if opts != nil {
 		o = *opts
 	}
-	if o.Concurrency <= 0 {
-		o.Concurrency = defaultWalkers
+	o.Concurrency = min(max(o.Concurrency, 0), pool.MaxConcurrency)
+	if o.Concurrency == 0 && (o.Listed || pool.Runs(ctx)) { // nested windows would multiply the connections
+		o.Concurrency = pool.Start
 	}
-	o.Concurrency = min(o.Concurrency, pool.MaxConcurrency)
 	return func(yield func(Info, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		defer cancel()
-		// The pending entries, in order. The capacity limits the concurrency.
-		queue := make(chan chan walked, o.Concurrency)
-		wg.Go(func() { g.walk(ctx, prefix, o, queue, &wg) })
-		for next := range queue {
-			w := <-next
+		queue := make(chan *walked, cmp.Or(o.Concurrency, pool.Most))
+		wg.Go(func() { g.walk(ctx, prefix, o, queue) })
+		for w := range queue {
+			if !w.await(ctx) {
+				break
+			}
 			switch {
 			case errors.Is(w.err, ErrNotFound) && w.info.Key != "":
 				continue // deleted since it was listed
@@ -96,87 +103,83 @@ func (g *Guard) CheckListed(ctx context.Context, name string) error {
 		g.store.URL(name), ErrUnsupported)
 }
 
+// A walked is an entry of a walk.
 type walked struct {
 	info Info
 	err  error
+	// observed is nil unless the entry needs a HEAD, and then signals that info and err have its result. It has no
+	// buffer, so the HEAD keeps its place in the window until the caller arrives. A caller that stops early therefore
+	// does not widen the window.
+	observed chan struct{}
 }
 
-// walk lists, and observes each object whose record is not in the listing.
-func (g *Guard) walk(ctx context.Context, prefix string, o WalkOptions, queue chan<- chan walked, wg *sync.WaitGroup) {
+// await waits for the entry's HEAD, if it needs one. It returns false if ctx ends first.
+func (w *walked) await(ctx context.Context) bool {
+	if w.observed == nil {
+		return true
+	}
+	select {
+	case <-w.observed:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// walk queues the entries in order, and observes each object whose record is not in the listing.
+func (g *Guard) walk(ctx context.Context, prefix string, o WalkOptions, queue chan<- *walked) {
 	defer close(queue)
-	send := func(next chan walked) bool {
-		select {
-		case queue <- next:
-			return true
-		case <-ctx.Done():
-			return false
-		}
-	}
-	known := func(w walked) bool {
-		next := make(chan walked, 1)
-		next <- w
-		return send(next)
-	}
-	c := &call{g: g}
-	from := o.StartAfter
-	for {
-		before := from
-		err := func() error {
-			listing := ListOptions{
-				Prefix: prefix, StartAfter: from, Delimiter: o.Delimiter, Metadata: !o.NoMetadata, FirstPage: o.FirstPage, Scans: o.Scans,
+	unobserved := func(yield func(*walked) bool) {
+		for l, err := range g.entries(ctx, prefix, o) {
+			if err != nil {
+				offer(ctx, queue, &walked{err: naming("list", g.store.URL(prefix), err)})
+				return
 			}
-			for l, err := range g.store.List(ctx, listing) {
-				if err != nil {
-					return err
-				}
-				from = l.Key
-				if l.Prefix {
-					// All keys with the prefix sort before this: U+10FFFF is the last character.
-					from += "\U0010FFFF"
-				}
-				if !o.Own && IsOwn(l.Key) {
-					continue
-				}
-				info := Info{Key: l.Key, URL: g.store.URL(l.Key), Prefix: l.Prefix}
-				switch {
-				case l.Prefix:
-					if !known(walked{info: info}) {
-						return nil
-					}
-				case l.Metadata != nil || o.Listed:
-					info.Object = Object{
-						ETag: l.ETag, Size: l.Size, LastModified: l.LastModified,
-						Headers: Headers{StorageClass: l.StorageClass, Metadata: l.Metadata},
-					}
-					err := info.fill()
-					if err != nil {
-						err = naming("list", info.URL, err)
-					}
-					if !known(walked{info, err}) {
-						return nil
-					}
-				default:
-					next := make(chan walked, 1)
-					if !send(next) {
-						return nil
-					}
-					wg.Go(func() {
-						info, err := g.Stat(ctx, l.Key)
-						next <- walked{info, err}
-					})
-				}
+			if !o.Own && IsOwn(l.Key) {
+				continue
 			}
-			return nil
-		}()
-		if err == nil {
-			return
-		}
-		if from > before { // progress resets the retry budget
-			c = &call{g: g}
-		}
-		if err := c.pause(ctx, err); err != nil {
-			known(walked{err: naming("list", g.store.URL(prefix), err)})
-			return
+			w := g.entryOf(l, o)
+			if !offer(ctx, queue, w) || (w.observed != nil && !yield(w)) {
+				return
+			}
 		}
 	}
+	observe := func(ctx context.Context, _ int, w *walked) bool {
+		w.info, w.err = g.Stat(ctx, w.info.Key)
+		return offer(ctx, w.observed, struct{}{})
+	}
+	for range pool.Run(ctx, o.Concurrency, pool.Items(unobserved), func() bool { return true }, observe) {
+		// The results are in the queue. The only error is that of ctx, which Walk reports.
+	}
+}
+
+// entries yields the listing of a walk.
+func (g *Guard) entries(ctx context.Context, prefix string, o WalkOptions) iter.Seq2[Listed, error] {
+	listing := ListOptions{
+		Prefix: prefix, StartAfter: o.StartAfter, Delimiter: o.Delimiter, Metadata: !o.NoMetadata, FirstPage: o.FirstPage, Scans: o.Scans,
+	}
+	// MinIO scans to the end of the prefix for each range, and any store but AWS may be MinIO.
+	if o.Splits != nil && o.Delimiter == "" && g.store.OnAWS(ctx) {
+		return g.listRanges(ctx, listing, o.Splits)
+	}
+	return g.listResuming(ctx, listing)
+}
+
+// entryOf returns what the listing says about an entry.
+func (g *Guard) entryOf(l Listed, o WalkOptions) *walked {
+	w := &walked{info: Info{Key: l.Key, URL: g.store.URL(l.Key), Prefix: l.Prefix}}
+	switch {
+	case l.Prefix:
+	case l.Metadata != nil || o.Listed || (o.NeedsHead != nil && !o.NeedsHead(l.Size)):
+		w.info.Object = Object{
+			ETag: l.ETag, Size: l.Size, LastModified: l.LastModified,
+			Headers: Headers{StorageClass: l.StorageClass, Metadata: l.Metadata},
+		}
+		if err := w.info.fill(); err != nil {
+			w.err = naming("list", w.info.URL, err)
+		}
+	default:
+		w.observed = make(chan struct{})
+	}
+	return w
 }
