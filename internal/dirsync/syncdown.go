@@ -44,7 +44,7 @@ type SyncDownOptions struct {
 // the rules include nothing under prefix, unless AllowEmptySource is set, or one of [ErrEmptySource],
 // [ErrTooManyDeletions] and [ErrNotDeleted]. With DryRun, the outcomes are those of a real run.
 //
-// SyncDown takes one request per thousand listed objects, plus those for the downloads. If the store's
+// SyncDown lists as [SyncUp] does, and takes further requests for the downloads. If the store's
 // listing has no metadata (as in most stores), it takes one more for each tombstone. Each compared file
 // whose MD5 is not the ETag takes one, too, and so does each file to delete. If that file's object
 // exists although the listing should have shown it, the file has an error, and nothing is deleted.

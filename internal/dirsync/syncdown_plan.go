@@ -53,7 +53,11 @@ func (m *downMerge) merge(ctx context.Context) error {
 	if err := m.nextFile(); err != nil {
 		return err
 	}
-	for info, err := range m.g.Walk(ctx, m.names.prefix, &engine.WalkOptions{Listed: true, Tombstones: true, Concurrency: listAhead}) {
+	walk := &engine.WalkOptions{Listed: true, Tombstones: true, Concurrency: listAhead}
+	if m.dir != nil {
+		walk.Splits = m.source().splits(ctx, m.o.Rules, m.names.prefix)
+	}
+	for info, err := range m.g.Walk(ctx, m.names.prefix, walk) {
 		corrupt := engine.ReasonOf(err) == engine.ErrCorruptRecord
 		if err != nil && !corrupt {
 			return err
@@ -214,8 +218,11 @@ func (s *syncDown) files(ctx context.Context) iter.Seq2[Entry, error] {
 	if s.dir == nil {
 		return func(func(Entry, error) bool) {}
 	}
-	return Source{rootFS{s.dir}, s.dst}.entries(ctx, Walk{Rules: s.o.Rules, NoFollow: true, Leave: s.leave}, sorted)
+	return s.source().entries(ctx, Walk{Rules: s.o.Rules, NoFollow: true, Leave: s.leave}, sorted)
 }
+
+// source returns the directory, which must be open.
+func (s *syncDown) source() Source { return Source{rootFS{s.dir}, s.dst} }
 
 // snapshot walks the directory before the listing starts, and returns a function that reports whether a
 // file is unchanged since then. Only those files may be deleted: a newer file may belong to an object
