@@ -3,6 +3,7 @@ package dirsync
 import (
 	"context"
 	"errors"
+	"io"
 	"iter"
 	"os"
 	"path/filepath"
@@ -283,4 +284,44 @@ func TestUnchangedExclusiveMirror(t *testing.T) {
 	if !errors.Is(last, engine.ErrStale) {
 		t.Errorf("the deposed mirror ended with %v", last)
 	}
+}
+
+// After the caller's claim, only a deletion needs the fence before the end.
+func TestSyncUpAfterClaim(t *testing.T) {
+	p := newPlace(t)
+	p.put("s", "m/a", "1")
+	dir := tree(t, map[string]string{"a": "1"})
+	store := &fenceReads{Store: p.plain}
+	p.g = engine.New(store, nil)
+	sync := func(failure error) summary {
+		tok := claim(t, p.g, issue(t, p.l, "s"))
+		store.n.Store(0)
+		store.err = failure
+		defer func() { store.err = nil }()
+		return collect(SyncUp(t.Context(), p.g, tok, Dir(dir), "m", &SyncUpOptions{UploadOptions{Claimed: true}, SyncOptions{Delete: true}}))
+	}
+	if sync(nil).want(t, nil, "a unchanged"); store.n.Load() != 1 {
+		t.Errorf("%d reads of the fence", store.n.Load())
+	}
+	p.put("s", "m/b", "1")
+	if up := sync(engine.ErrDenied); up.count("access denied") != 1 || up.count("deleted") != 0 {
+		t.Errorf("without the fence: %q, %v", up.lines, up.err)
+	}
+	sync(nil).want(t, nil, "a unchanged", "b deleted")
+}
+
+// A fenceReads store counts the reads of scope fences, which fail with err if that is set.
+type fenceReads struct {
+	engine.Store
+	n   atomic.Int64
+	err error
+}
+
+func (f *fenceReads) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
+	if strings.HasPrefix(key, engine.RootKey("", "scopes/")) {
+		if f.n.Add(1); f.err != nil {
+			return engine.Object{}, nil, f.err
+		}
+	}
+	return f.Store.Get(ctx, key, o)
 }
