@@ -106,7 +106,9 @@ const walkers = 64
 func (d *downloader) objects(ctx context.Context, key string) iter.Seq2[object, error] {
 	return func(yield func(object, error) bool) {
 		none := true
-		for l, err := range sizedKeys(ctx, d.g, key, engine.WalkOptions{Concurrency: cmp.Or(d.o.Concurrency, walkers)}) {
+		// The walk need only leave out the tombstones. The GET reads everything else that a HEAD would show.
+		walk := engine.WalkOptions{Concurrency: cmp.Or(d.o.Concurrency, walkers), NeedsHead: engine.MayBeTombstone}
+		for l, err := range sizedKeys(ctx, d.g, key, walk) {
 			switch {
 			case err != nil || d.dir != nil:
 			case !d.o.DryRun:

@@ -63,3 +63,14 @@ func TestSyncDownOfTemporaryNames(t *testing.T) {
 	p.put("s", "m/"+file, "22")
 	p.down(dir, SyncDownOptions{}).want(t, nil, file+" fetched", inDirectory+" unchanged")
 }
+
+func TestDownloadSendsHeadsOnlyForTombstones(t *testing.T) {
+	p := newPlace(t)
+	p.put("s", "m/a", "1")
+	p.put("s", "m/b", "1")
+	p.bury("m/gone")
+	collect(Download(t.Context(), p.g, "m/", t.TempDir(), nil)).want(t, nil, "a fetched", "b fetched")
+	if n := p.heads.Load(); n != 1 {
+		t.Errorf("%d HEADs", n)
+	}
+}
