@@ -31,9 +31,9 @@ type SyncDownOptions struct {
 // different in dir. With Delete it then deletes the files that have no object, after all downloads succeeded. A slash
 // is appended to a non-empty prefix that lacks one. opts may be nil.
 //
-// A file's modification time is set to the time at which its object was written. A file counts as unchanged if its
-// size, content and modification time (to the second) match the object's. If neither the ETag nor a stored checksum
-// identifies the content, only size and time are compared.
+// A file counts as unchanged if it has the object's content. If neither the ETag nor a stored checksum identifies the
+// content, the size and the modification time (to the second) must match instead. That time is set to the time at which
+// the object was written, also for an unchanged file unless Checksum or SizeOnly is set.
 //
 // Nothing outside dir is touched, and only regular files are deleted. A file replaces a link of the same name, and a key
 // that leads through a link is an error. Files that the rules exclude are kept, and so are files that appeared or

@@ -301,7 +301,7 @@ func TestGitignoreAtItsLocation(t *testing.T) {
 			if want := slices.Sorted(slices.Values(others("new.js created", "created"))); !slices.Equal(upload.lines, want) {
 				t.Errorf("got %q, %v, want %q", upload.lines, upload.err, want)
 			}
-			p.down(dir, down).want(t, nil, others("new.js fetched", "deleted")...)
+			p.down(dir, down).want(t, nil, others("new.js unchanged", "deleted")...)
 		})
 	}
 }

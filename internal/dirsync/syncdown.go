@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"iter"
+	"os"
 	"time"
 
 	"github.com/s3fence/s3fence/internal/base/fspath"
@@ -28,10 +30,10 @@ type SyncDownOptions struct {
 // object, after all downloads succeeded. A slash is appended to a non-empty prefix that lacks one, so
 // the object whose key is the prefix itself is not part of the mirror.
 //
-// A file's modification time is set to the time at which its object was written. A file counts as
-// unchanged if its size, content and modification time (to the second) match the object's. If neither
-// the ETag nor a stored checksum identifies the content, only size and time are compared. With Mirror,
-// unchanged files are not read.
+// A file counts as unchanged if it has the object's content. If neither the ETag nor a stored checksum
+// identifies the content, the size and the modification time (to the second) must match instead. That time
+// is set to the time at which the object was written, also for an unchanged file unless Checksum or SizeOnly
+// is set. With Mirror, unchanged files are not read.
 //
 // Nothing outside dir is touched, and only regular files are deleted. A file replaces a link of the
 // same name. A key that leads through a link is an error, even if the link leads to a directory in dir.
@@ -237,15 +239,31 @@ func (s *syncDown) compare(ctx context.Context, p pair) (same bool, err error) {
 	if err != nil || !fi.Mode().IsRegular() || fi.Size() != p.info.Size {
 		return false, nil
 	}
-	fi = withInode(f, fi)
+	fingerprint := downloadFingerprint(withInode(f, fi))
 	info, same, known, err := sameBytes(ctx, s.g, p.info, engine.ReaderAt(f, fi.Size()))
 	if err != nil {
 		return false, nil // the download reports it
 	}
-	if same {
-		s.remember(p.key, fi.Size(), downloadFingerprint(fi), info.ETag)
+	sameTime := sameSecond(fi.ModTime(), info.LastModified)
+	if !same {
+		return !known && !s.Checksum && !p.changed && sameTime, nil
 	}
-	return same || (!known && !s.Checksum && !p.changed && sameSecond(fi.ModTime(), info.LastModified)), nil
+	if !sameTime && mayBeTombstone(info) && s.isGone(ctx, p.key) { // another tool has downloaded the tombstone
+		return false, nil
+	}
+	// A fingerprint from after setTime could include a concurrent write, so the next run reads such a file once more.
+	s.remember(p.key, fi.Size(), fingerprint, info.ETag)
+	return sameTime || s.Checksum || s.setTime(p.object, fi, info.LastModified), nil
+}
+
+// setTime gives a file the time of its object, as a download would. It returns false if that fails, or if the file is
+// no longer the one that was compared.
+func (s *syncDown) setTime(o object, was fs.FileInfo, mtime time.Time) bool {
+	now, err := s.dir.Lstat(o.local)
+	if err != nil || now.Size() != was.Size() || !now.ModTime().Equal(was.ModTime()) || !os.SameFile(now, was) {
+		return false
+	}
+	return s.o.DryRun || s.dir.Chtimes(o.local, time.Time{}, mtime) == nil
 }
 
 // note remembers a file that was downloaded.

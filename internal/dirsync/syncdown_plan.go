@@ -266,9 +266,7 @@ func (s *syncDown) decide(p *pair) action {
 	switch same, p.changed = s.recalled(p.key, s.dir.FS(), l, downloadFingerprint, p.info.ETag); {
 	case same:
 		return skipping
-	case !s.SizeOnly && !sameSecond(l.Time, p.info.LastModified):
-		return sending
-	case !s.SizeOnly || mayBeTombstone(p.info): // two owners may have written within that second
+	case !s.SizeOnly || mayBeTombstone(p.info): // even if the times match: two owners may have written within a second
 		return comparing
 	}
 	return skipping

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/engine"
@@ -39,7 +38,7 @@ func TestSyncDown(t *testing.T) {
 	}
 
 	write(t, filepath.Join(dst, "a"), "longer") // the size
-	age(t, filepath.Join(dst, "b"), time.Hour)  // the time
+	write(t, filepath.Join(dst, "b"), "2")      // the content
 	write(t, filepath.Join(dst, "extra/x"), "5")
 	p.bury("m/sub/d")
 	o := SyncDownOptions{SyncOptions: SyncOptions{Delete: true}}
