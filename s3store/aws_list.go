@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -30,16 +31,16 @@ import (
 // so does MinIO if the caller may not read it.
 func (s *awsAdapter) List(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
 	return func(yield func(engine.Listed, error) bool) {
-		untagged := false
+		var untagged atomic.Bool
 		list := func(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
 			return s.list(ctx, opts, &untagged)
 		}
-		miniolist.ToEnd(list, func() bool { return !untagged && !s.OnAWS(ctx) })(ctx, opts)(yield)
+		miniolist.ToEnd(list, func() bool { return !untagged.Load() && !s.OnAWS(ctx) })(ctx, opts)(yield)
 	}
 }
 
 // list sets untagged if the store returns a marker that is not MinIO's.
-func (s *awsAdapter) list(ctx context.Context, opts engine.ListOptions, untagged *bool) iter.Seq2[engine.Listed, error] {
+func (s *awsAdapter) list(ctx context.Context, opts engine.ListOptions, untagged *atomic.Bool) iter.Seq2[engine.Listed, error] {
 	return func(yield func(engine.Listed, error) bool) {
 		o := listing(opts)
 		if err := s.checkList(ctx, opts); err != nil {
@@ -127,7 +128,7 @@ var errNoListing = errors.New("the response is not a listing of a bucket: is the
 var errNoMarker = errors.New("the store says that there are more entries, but not where they start")
 
 // objectPages asks for full pages, except that opts.FirstPage applies to the first.
-func (s *awsAdapter) objectPages(opts engine.ListOptions, untagged *bool) pager {
+func (s *awsAdapter) objectPages(opts engine.ListOptions, untagged *atomic.Bool) pager {
 	l := miniolist.Listing{Prefix: opts.Prefix, PageSize: listPage, Scans: opts.Scans}
 	var firstLimit *int32
 	if opts.FirstPage > 0 {
@@ -158,7 +159,7 @@ func (s *awsAdapter) objectPages(opts engine.ListOptions, untagged *bool) pager 
 			in.ContinuationToken = new(at.Token())
 			return nil, true, nil
 		}
-		*untagged = *untagged || (more && next.Tag == "")
+		untagged.CompareAndSwap(false, more && next.Tag == "")
 		l.Note(at.Key, next)
 		at = next
 		l.PageSize = listPage
@@ -184,7 +185,7 @@ func objectsOf(out *s3.ListObjectsV2Output) []engine.Listed {
 	return merge(inKeyOrder(objects), inKeyOrder(prefixes), func(o, p engine.Listed) bool { return o.Key < p.Key })
 }
 
-func (s *awsAdapter) versionPages(opts engine.ListOptions, untagged *bool) pager {
+func (s *awsAdapter) versionPages(opts engine.ListOptions, untagged *atomic.Bool) pager {
 	l := miniolist.Listing{Prefix: opts.Prefix, PageSize: listPage, Scans: opts.Scans}
 	in := &s3.ListObjectVersionsInput{
 		Bucket: &s.name, Prefix: optional(opts.Prefix), KeyMarker: optional(l.Start(opts.StartAfter).String()),
@@ -207,7 +208,7 @@ func (s *awsAdapter) versionPages(opts engine.ListOptions, untagged *bool) pager
 			in.KeyMarker = new(at.Key + miniolist.NewScan)
 			return nil, true, nil
 		}
-		*untagged = *untagged || (more && miniolist.Parse(next).Tag == "")
+		untagged.CompareAndSwap(false, more && miniolist.Parse(next).Tag == "")
 		in.KeyMarker = &next
 		in.VersionIdMarker = out.NextVersionIdMarker
 		return versionsOf(out), more, nil

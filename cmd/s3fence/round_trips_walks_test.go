@@ -163,7 +163,7 @@ func TestRoundTripsOfUnchangedSync(t *testing.T) {
 		}
 		up := []string{"sync", "--delete", "--scope", walkedURL, dir, walkedURL}
 		b.atMost("round trips as on AWS", b.trips(nil, "unchanged 28000", up...), 8)
-		b.atMost("round trips on MinIO", b.trips(&b.minio.URL, "unchanged 28000", up...), 41)
+		b.atMost("round trips on MinIO", b.trips(&b.minio.URL, "unchanged 28000", up...), 37)
 		b.atMost("round trips of a download as on AWS", b.trips(nil, "unchanged 28000", "sync", "--delete", walkedURL, dir), 3)
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/s3fence/s3fence/internal/engine"
 )
@@ -24,7 +25,7 @@ import (
 type Lister = func(context.Context, engine.ListOptions) iter.Seq2[engine.Listed, error]
 
 // ToEnd returns a Lister that also yields the entries that MinIO has omitted from the end of a listing. mayBeMinIO is
-// called only for a listing that is in doubt.
+// called only for a listing that is in doubt. Both functions must be safe for concurrent use.
 func ToEnd(list Lister, mayBeMinIO func() bool) Lister {
 	return func(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
 		if o.Delimiter != "" {
@@ -129,21 +130,74 @@ func (c continuation) emit(o *engine.ListOptions, entries ...engine.Listed) erro
 func (c continuation) rest(ctx context.Context, o engine.ListOptions) error {
 	o.Scans = nil // they belong to one prefix
 	o.FirstPage = 0
+	var steps []step
 	for {
 		inner := o
 		inner.Prefix, _ = path.Split(o.StartAfter)
 		if len(inner.Prefix) <= len(o.Prefix) {
-			return c.pass(ctx, o, false)
-		}
-		if err := unlessNarrow(c.pass(ctx, inner, false)); err != nil {
-			return err
+			break
 		}
 		// '0' is the byte after '/', so this is the first possible key after the directory. A start skips it.
-		o.StartAfter = strings.TrimSuffix(inner.Prefix, "/") + "0"
-		if err := unlessNarrow(c.only(ctx, o, o.StartAfter)); err != nil {
+		next := strings.TrimSuffix(inner.Prefix, "/") + "0"
+		o.StartAfter = next
+		steps = append(steps,
+			func(ctx context.Context, c continuation) error { return unlessNarrow(c.pass(ctx, inner, false)) },
+			func(ctx context.Context, c continuation) error { return unlessNarrow(c.only(ctx, inner, next)) },
+		)
+	}
+	steps = append(steps, func(ctx context.Context, c continuation) error { return c.pass(ctx, o, false) })
+	for some := range slices.Chunk(steps, concurrentSteps) {
+		if err := c.inOrder(ctx, some); err != nil {
 			return err
 		}
 	}
+	return nil
+}
+
+// A step yields one part of a listing to c.
+type step func(ctx context.Context, c continuation) error
+
+// concurrentSteps is enough for a key that is seven directories deep.
+const concurrentSteps = 16
+
+// inOrder starts the steps concurrently, and yields their entries in order. A step waits at its first entry until
+// the earlier ones have ended, so it reads one page ahead.
+func (c continuation) inOrder(ctx context.Context, steps []step) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer cancel()
+	left := make(chan struct{}) // the end of ctx must not stop a step without an error
+	defer close(left)
+	found := make([]chan engine.Listed, len(steps))
+	errs := make([]error, len(steps))
+	for i, run := range steps {
+		found[i] = make(chan engine.Listed)
+		ahead := c
+		ahead.yield = func(l engine.Listed, _ error) bool {
+			select {
+			case found[i] <- l:
+				return true
+			case <-left:
+				return false
+			}
+		}
+		wg.Go(func() {
+			defer close(found[i])
+			errs[i] = run(ctx, ahead)
+		})
+	}
+	for i := range steps {
+		for l := range found[i] {
+			if !c.yield(l, nil) {
+				return errStopped
+			}
+		}
+		if errs[i] != nil {
+			return errs[i]
+		}
+	}
+	return nil
 }
 
 // only yields the entries of one key.

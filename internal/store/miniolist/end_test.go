@@ -2,12 +2,16 @@ package miniolist
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"path"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
 )
@@ -17,12 +21,14 @@ import (
 type cuttingStore struct {
 	keys     []string // sorted
 	only     string   // if set, other prefixes are denied
-	listings int
+	latency  time.Duration
+	listings atomic.Int64
 }
 
 func (s *cuttingStore) list(_ context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
 	return func(yield func(engine.Listed, error) bool) {
-		s.listings++
+		s.listings.Add(1)
+		time.Sleep(s.latency)
 		if s.only != "" && o.Prefix != s.only {
 			yield(engine.Listed{}, engine.ErrDenied)
 			return
@@ -54,7 +60,7 @@ func (s *cuttingStore) entries(o engine.ListOptions) (all []string) {
 
 func (s *cuttingStore) toEnd(t *testing.T, o engine.ListOptions, minio bool) (got []string) {
 	t.Helper()
-	s.listings = 0
+	s.listings.Store(0)
 	for l, err := range ToEnd(s.list, func() bool { return minio })(t.Context(), o) {
 		if err != nil {
 			t.Fatal(err)
@@ -107,8 +113,8 @@ func TestOmitsBeforeAStray(t *testing.T) {
 func TestToEndListsOnceWithoutDoubt(t *testing.T) {
 	s := newCuttingStore()
 	for prefix, minio := range map[string]bool{"p/z/": true, "p/d/e/": true, "p/": false} {
-		if s.toEnd(t, engine.ListOptions{Prefix: prefix}, minio); s.listings != 1 {
-			t.Errorf("%s: %d listings", prefix, s.listings)
+		if s.toEnd(t, engine.ListOptions{Prefix: prefix}, minio); s.listings.Load() != 1 {
+			t.Errorf("%s: %d listings", prefix, s.listings.Load())
 		}
 	}
 }
@@ -119,4 +125,37 @@ func TestToEndWithRoleForOnePrefix(t *testing.T) {
 	if got := s.toEnd(t, engine.ListOptions{Prefix: "p/", StartAfter: "p/m/1499/x"}, true); !slices.Equal(got, []string{"p/z/y/x"}) {
 		t.Errorf("got %q", got)
 	}
+}
+
+func TestEndIsConfirmedInOneRoundTrip(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &cuttingStore{keys: strings.Fields("a/b/c/1 a/b/c/2 a/b/d a/b0 e"), latency: time.Second}
+		begun := time.Now()
+		got := s.toEnd(t, engine.ListOptions{StartAfter: "a/b/c/1"}, true)
+		if trips := time.Since(begun) / s.latency; trips != 1+1 || !slices.Equal(got, s.keys[1:]) {
+			t.Errorf("%q in %d round trips", got, trips)
+		}
+	})
+}
+
+func TestFailedConfirmationIsAnError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &cuttingStore{keys: strings.Fields("a/b/1 a/b/2 a/c d")}
+		list := func(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
+			if o.Prefix != "a/" {
+				return s.list(ctx, o)
+			}
+			return func(yield func(engine.Listed, error) bool) { yield(engine.Listed{}, engine.ErrThrottled) }
+		}
+		var got []string
+		var last error
+		for l, err := range ToEnd(list, func() bool { return true })(t.Context(), engine.ListOptions{StartAfter: "a/b/1"}) {
+			if last = err; err == nil {
+				got = append(got, l.Key)
+			}
+		}
+		if !slices.Equal(got, []string{"a/b/2"}) || !errors.Is(last, engine.ErrThrottled) {
+			t.Errorf("got %q, %v", got, last)
+		}
+	})
 }
