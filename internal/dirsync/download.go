@@ -1,7 +1,6 @@
 package dirsync
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,16 +97,12 @@ func newDownloader(g *engine.Guard, key, dir string, opts *DownloadOptions) *dow
 
 func (d *downloader) more() bool { return !d.over.Load() }
 
-// walkers is how many objects are checked for tombstones concurrently, if the listing does not identify
-// them.
-const walkers = 64
-
 // objects yields the objects to download.
 func (d *downloader) objects(ctx context.Context, key string) iter.Seq2[object, error] {
 	return func(yield func(object, error) bool) {
 		none := true
 		// The walk need only leave out the tombstones. The GET reads everything else that a HEAD would show.
-		walk := engine.WalkOptions{Concurrency: cmp.Or(d.o.Concurrency, walkers), NeedsHead: engine.MayBeTombstone}
+		walk := engine.WalkOptions{Concurrency: d.o.Concurrency, NeedsHead: engine.MayBeTombstone}
 		for l, err := range sizedKeys(ctx, d.g, key, walk) {
 			switch {
 			case err != nil || d.dir != nil:

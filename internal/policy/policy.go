@@ -151,7 +151,7 @@ func Documents(c Config, roles ...Role) (docs []Document, notes []string, err er
 	if c.Dialect == MinIO {
 		notes = append(notes,
 			"MinIO has no policy conditions for If-Match and If-None-Match: "+
-				"nothing stops a writer that bypasses s3fence from writing unconditionally; only deletes and settings are denied",
+				"nothing stops a writer that bypasses s3fence from writing unconditionally; only deletes of versions and changes of settings are denied",
 			"attach each to a user or a group, not to the bucket: MinIO applies a bucket's policy only to requests without credentials")
 		for _, b := range c.buckets() {
 			notes = append(notes, c.hideOnMinIO(b.name))

@@ -21,6 +21,3 @@ var descriptorsInUse atomic.Int64
 
 // descriptorBudget returns how many descriptors the items in all adaptive windows may use.
 func descriptorBudget() int64 { return fileLimit() - reserved }
-
-// Widest returns how many items an adaptive window runs at most: [Most], or fewer if the process may open too few files.
-func Widest() int { return int(max(min(descriptorBudget()/perItem, Most), fewest)) }

@@ -1,7 +1,6 @@
 package uploads
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
@@ -105,9 +103,7 @@ URL is not a pattern. If it contains * or ? and names no object, -r and --absent
 			},
 			keys: func(ctx context.Context, g *engine.Guard, key string) iter.Seq2[string, error] {
 				removal = miniolist.Removal{Guard: g, Prefix: s3text.Folder(key)}
-				// If the listing has no fence records, as on AWS, the walk sends a HEAD for each key, and must keep up with the deletes.
-				heads := cmp.Or(m.Parallel, pool.Widest()/4)
-				return removal.Keys(dirsync.Keys(ctx, g, key, engine.WalkOptions{Concurrency: heads}))
+				return removal.Keys(dirsync.Keys(ctx, g, key, engine.WalkOptions{Concurrency: m.Parallel}))
 			},
 			after: func(ctx context.Context, at cli.Location) error {
 				return checkNothingRemains(ctx, u, &removal, at, o.DryRun)
