@@ -80,7 +80,9 @@ type DynamoDB struct {
 	known       map[string]counter
 	described   tableIdentity
 	describedAt time.Time
-	describing  chan struct{} // a lock whose wait can be cancelled
+	// describes counts the DescribeTable requests that have begun, and describedBy is the one that returned described.
+	describes, describedBy int64
+	describing             chan struct{} // a lock whose wait can be cancelled
 
 	url *urlCounter // nil unless the issuer is for one URL scope
 
@@ -110,8 +112,7 @@ func (d *DynamoDB) CreateScope(ctx context.Context, scope string) (id guard.Issu
 	if id, err = engine.NewIssuerID(d.rand); err != nil {
 		return id, false, err
 	}
-	d.expireIdentity()
-	table, err := d.freshIdentity(ctx)
+	table, err := d.currentIdentity(ctx)
 	if err != nil {
 		return id, false, err
 	}

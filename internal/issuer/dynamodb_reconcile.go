@@ -22,7 +22,9 @@ func (d *DynamoDB) Reconcile(ctx context.Context, scope string, o ReconcileOptio
 		return Reconciled{}, err
 	}
 	if !o.Create || d.url == nil { // each file may have a scope, and describing the table for each would not scale
-		d.expireIdentity()
+		if _, err := d.currentIdentity(ctx); err != nil {
+			return Reconciled{}, err
+		}
 	}
 	return withFreshIdentity(ctx, d, func() (Reconciled, error) { return d.reconcile(ctx, scope, o) })
 }

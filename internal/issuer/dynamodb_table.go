@@ -47,14 +47,36 @@ func (d *DynamoDB) expireIdentity() {
 
 // freshIdentity returns the table's identity, and reads it if the cached value is too old.
 func (d *DynamoDB) freshIdentity(ctx context.Context) (tableIdentity, error) {
+	return d.identityAfter(ctx, 0)
+}
+
+// currentIdentity returns the table's identity from a request that begins after the call. Concurrent callers share that
+// request, so none waits for more than two.
+func (d *DynamoDB) currentIdentity(ctx context.Context) (tableIdentity, error) {
+	table := d.describer()
+	table.mu.Lock()
+	begun := table.describes
+	table.mu.Unlock()
+	return d.identityAfter(ctx, begun)
+}
+
+// identityAfter is [DynamoDB.freshIdentity], but does not accept the result of the first n requests for the identity.
+func (d *DynamoDB) identityAfter(ctx context.Context, n int64) (tableIdentity, error) {
 	if d.url != nil {
-		t, err := d.url.table.freshIdentity(ctx)
+		t, err := d.url.table.identityAfter(ctx, n)
 		if isMissingTable(err) {
 			err = d.gone("table")
 		}
 		return t, err
 	}
-	if t, fresh := d.identity(); fresh {
+	cached := func() (tableIdentity, bool) {
+		d.mu.Lock()
+		recent := d.describedBy > n
+		d.mu.Unlock()
+		t, fresh := d.identity()
+		return t, recent && fresh
+	}
+	if t, ok := cached(); ok {
 		return t, nil
 	}
 	select {
@@ -63,10 +85,11 @@ func (d *DynamoDB) freshIdentity(ctx context.Context) (tableIdentity, error) {
 	case <-ctx.Done():
 		return tableIdentity{}, ctx.Err()
 	}
-	if t, fresh := d.identity(); fresh {
+	if t, ok := cached(); ok {
 		return t, nil
 	}
 	if _, err := d.describe(ctx); err != nil {
+		d.expireIdentity() // the table may have been deleted, or have become unsuitable
 		return tableIdentity{}, err
 	}
 	t, _ := d.identity()
@@ -77,6 +100,10 @@ func (d *DynamoDB) freshIdentity(ctx context.Context) (tableIdentity, error) {
 func (d *DynamoDB) describe(ctx context.Context) (*types.TableDescription, error) {
 	engine.CountRequest(ctx)
 	at := time.Now()
+	d.mu.Lock()
+	d.describes++
+	nth := d.describes
+	d.mu.Unlock()
 	out, err := d.client.DescribeTable(ctx, &dynamodb.DescribeTableInput{TableName: &d.table})
 	if isMissingTable(err) {
 		return nil, d.noTable(err)
@@ -92,6 +119,7 @@ func (d *DynamoDB) describe(ctx context.Context) (*types.TableDescription, error
 	defer d.mu.Unlock()
 	d.described = t
 	d.describedAt = at
+	d.describedBy = nth
 	return out.Table, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -193,4 +194,50 @@ func TestInitDynamoDBWhileTheTableIsUpdating(t *testing.T) {
 			}
 		})
 	}
+}
+
+// slowlyDescribed is a table whose description takes a second to arrive.
+type slowlyDescribed struct {
+	*fakeTable
+	restoredAt time.Time
+	describes  int
+}
+
+func (s *slowlyDescribed) DescribeTable(context.Context, *dynamodb.DescribeTableInput, ...func(*dynamodb.Options)) (*dynamodb.DescribeTableOutput, error) {
+	s.describes++
+	table := s.table
+	if time.Now().After(s.restoredAt) {
+		table.TableId = aws.String("table-2")
+	}
+	time.Sleep(time.Second)
+	return &dynamodb.DescribeTableOutput{Table: &table}, nil
+}
+
+// Concurrent calls of Reconcile share a description, but none uses one that was requested before it began.
+func TestConcurrentReconcilesShareADescription(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &slowlyDescribed{fakeTable: newFakeTable(), restoredAt: time.Now().Add(1100 * time.Millisecond)}
+		d, err := OpenDynamoDB(t.Context(), f, "fences")
+		if err != nil {
+			t.Fatal(err)
+		}
+		reconcile := func() bool {
+			r, err := d.Reconcile(t.Context(), "nightly", ReconcileOptions{DryRun: true})
+			return err == nil && r.Moved
+		}
+		var calls sync.WaitGroup
+		calls.Go(func() { reconcile() })
+		time.Sleep(time.Second / 2) // the table is restored while that call describes it
+		for range 50 {
+			calls.Go(func() {
+				if !reconcile() {
+					t.Error("the restored table was not noticed")
+				}
+			})
+		}
+		calls.Wait()
+		if f.describes != 3 {
+			t.Errorf("%d descriptions", f.describes)
+		}
+	})
 }
