@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -625,7 +626,10 @@ func TestConstantMemory(t *testing.T) {
 			p := audit.NewPage("s3://huge", &audit.PageOptions{MaxKeys: 100})
 			var most uint64
 			calls := 0
+			var mu sync.Mutex // counters are read concurrently
 			measure := func() {
+				mu.Lock()
+				defer mu.Unlock()
 				if calls++; calls%(s.keys*s.versions/3) == 0 {
 					most = max(most, live())
 				}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,9 +16,9 @@ import (
 
 // isExclusiveFence reports whether r is the record of the fence of any scope but an
 // unconverted one that was never left. No counter issued its number. The number identifies it, because a Table has no other
-// metadata.
-func (k *keyState) isExclusiveFence(r guard.Record) bool {
-	return r.Number == math.MaxInt64 && strings.HasPrefix(k.own, "scopes/")
+// metadata. own is the [ownName] of its key.
+func isExclusiveFence(own string, r guard.Record) bool {
+	return r.Number == math.MaxInt64 && strings.HasPrefix(own, "scopes/")
 }
 
 // exclusive returns the fence of a scope, nil if it is unconverted or unknown. A fence that is missing or
@@ -28,8 +29,7 @@ func (a *auditor) exclusive(ctx context.Context, name string) (*engine.Exclusive
 		return s.exclusive, nil
 	}
 	f, err := a.o.Exclusive(ctx, name)
-	s.asked = true
-	s.exclusive = f
+	a.noteFence(s, f)
 	if r, ok := errors.AsType[*guard.Refusal](err); ok {
 		if kind, ok := fenceFaults[r.Reason]; ok {
 			s.broken = true
@@ -40,6 +40,16 @@ func (a *auditor) exclusive(ctx context.Context, name string) (*engine.Exclusive
 		}
 	}
 	return f, err
+}
+
+// noteFence records a result of Options.Exclusive.
+func (a *auditor) noteFence(s *scopeState, f *engine.ExclusiveScope) {
+	s.asked = true
+	s.exclusive = f
+	s.earlyFence = false
+	if f != nil && f.Workers && !engine.IsLeft(f.Claim()) && !slices.Contains(a.sum.SharedPrefixes, f.Owns[0]) {
+		a.sum.SharedPrefixes = append(a.sum.SharedPrefixes, f.Owns...)
+	}
 }
 
 // inExclusive reports whether the current key is owned by the scope of this name. A

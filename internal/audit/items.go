@@ -22,6 +22,9 @@ func (a *auditor) checkItem(ctx context.Context, deleted run) error {
 	if !deleted.newest || engine.CheckScope(scope) != nil {
 		return nil //nolint:nilerr // a key with an invalid name is no scope's item
 	}
+	if err := a.confirmFence(ctx, scope); err != nil {
+		return err
+	}
 	f, err := a.exclusive(ctx, scope)
 	if f == nil || engine.IsLeft(f.Claim()) || !strings.Contains(a.key.own, "/key/"+f.Issuer.String()+"/") {
 		return err

@@ -16,37 +16,64 @@ func (a *auditor) ownerLists(ctx context.Context) error {
 	if a.o.Owners == nil {
 		return nil
 	}
+	var lists []ownerList
 	for _, name := range slices.Sorted(maps.Keys(a.scopes)) {
-		if s := a.scopes[name]; s.exclusive == nil || s.broken || a.restored[name] {
-			continue
+		if s := a.scopes[name]; s.exclusive != nil && !s.broken && !a.restored[name] {
+			lists = append(lists, ownerList{scope: name, home: s.exclusive.Home()})
 		}
-		if err := a.ownerList(ctx, name); err != nil {
+	}
+	started := pipe(ctx, a, func(send func(ownerList) bool) {
+		for _, l := range lists {
+			l.last = start(ctx, a.readers, func(ctx context.Context) (*guard.Record, error) { return a.lastOwner(ctx, l.home, l.scope) })
+			if !send(l) {
+				return
+			}
+		}
+	})
+	for l := range started {
+		if err := a.checkOwners(ctx, l); err != nil {
 			return err
 		}
 	}
-	return nil
+	return ctx.Err()
 }
 
-// ownerList reports a fence or a counter that is below the last owner of a scope. Either is read again after the
-// list, because an owner may have begun in between.
-func (a *auditor) ownerList(ctx context.Context, name string) error {
-	home := a.scopes[name].exclusive.Home()
+// An ownerList is the read of a scope's list of owners under home.
+type ownerList struct {
+	scope, home string
+	last        *future[*guard.Record]
+}
+
+// lastOwner returns the highest claim in a scope's list of owners, or nil if the list is empty.
+func (a *auditor) lastOwner(ctx context.Context, home, name string) (*guard.Record, error) {
 	owners, err := a.o.Owners(ctx, home, name)
 	if err != nil || len(owners) == 0 {
-		return err
+		return nil, err
 	}
-	last := guard.Record{Issuer: owners[0].Issuer, Scope: name, Sequence: 1, State: guard.Live}
+	last := &guard.Record{Issuer: owners[0].Issuer, Scope: name, Sequence: 1, State: guard.Live}
 	for _, o := range owners {
 		if o.Issuer == last.Issuer {
 			last.Number = max(last.Number, o.Number)
 		}
 	}
+	return last, nil
+}
+
+// checkOwners reports a fence or a counter that is below the last owner of a scope. Either is read again after the
+// list, because an owner may have begun in between.
+func (a *auditor) checkOwners(ctx context.Context, l ownerList) error {
+	claim, err := l.last.wait(ctx)
+	if claim == nil {
+		return err
+	}
+	name := l.scope
+	last := *claim
 	below, err := a.fenceBelow(ctx, last)
 	if err != nil {
 		return err
 	}
 	t := Finding{Severity: Violation, Key: engine.ScopeKey("", "claims", name), Record: &last}
-	t.URL = home + t.Key
+	t.URL = l.home + t.Key
 	switch {
 	case below && a.restored.add(name):
 		t.Kind = AboveFence

@@ -26,6 +26,8 @@ type scopeState struct {
 	exclusive *engine.ExclusiveScope // nil if the scope has no such fence
 	broken    bool                   // its bad fence has been reported
 
+	earlyFence, earlyCounter bool // it is known only from an early read
+
 	old *oldFence // nil until it is read
 
 	askedSince bool
@@ -81,13 +83,16 @@ func (a *auditor) wasLeft(ctx context.Context, name string) bool {
 	return engine.IsLeft(a.oldFenceOf(ctx, name).claim)
 }
 
+// isIssued reports false for the record of a derived scope and for a signpost, whose numbers no counter has issued.
+func isIssued(r guard.Record) bool { return engine.ParentScope(r.Scope) == "" && !isSignpost(r) }
+
 // count compares a number with the scope's counter.
-func (a *auditor) count(ctx context.Context, f *fenced, newest bool) error {
+func (a *auditor) count(ctx context.Context, f *fenced, newest bool, early earlyReads) error {
 	r := f.record
-	if engine.ParentScope(r.Scope) != "" || isSignpost(r) { // no counter has issued its number
+	if !isIssued(r) {
 		return nil
 	}
-	if _, err := a.exclusive(ctx, r.Scope); err != nil || a.key.isExclusiveFence(r) {
+	if _, err := a.exclusive(ctx, r.Scope); err != nil || isExclusiveFence(a.key.own, r) {
 		return err
 	}
 	s := a.scope(r.Scope)
@@ -99,15 +104,20 @@ func (a *auditor) count(ctx context.Context, f *fenced, newest bool) error {
 	if a.o.Counter == nil || s.failed || r.Issuer.Numbered() {
 		return nil
 	}
+	s.useEarlyCounter(ctx, early)
 	// The counter keeps advancing. A number is too high only if it exceeds a counter value
 	// read after the number was seen.
-	if !s.read || (r.Issuer == s.issuer && r.Number > s.number && !f.above) {
+	if !s.read || (r.Issuer == s.issuer && r.Number > s.number && !f.above) || (r.Issuer != s.issuer && newest && s.earlyCounter) {
+		s.earlyCounter = false
 		var err error
 		if s.issuer, s.number, err = a.o.Counter(ctx, r.Scope); err != nil {
 			if ctx.Err() != nil {
 				return fmt.Errorf("read the counter of scope %s: %w", r.Scope, ctx.Err())
 			}
 			s.failed = true
+			if err := a.confirmFence(ctx, r.Scope); err != nil {
+				return err
+			}
 			if errors.Is(err, errors.ErrUnsupported) || a.wasLeft(ctx, r.Scope) {
 				return nil
 			}

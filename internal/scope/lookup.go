@@ -3,14 +3,14 @@ package scope
 import (
 	"context"
 	"errors"
-	"sync"
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/site"
 )
 
-// A Lookup reads the counters and the fences of the scopes that an audit of one bucket encounters.
+// A Lookup reads the counters and the fences of the scopes that an audit of one bucket encounters. It is safe
+// for concurrent use.
 type Lookup struct {
 	at site.Site
 	g  *engine.Guard
@@ -24,13 +24,19 @@ func NewLookup(ctx context.Context, at site.Site, g *engine.Guard, named bool) (
 	if named {
 		_, err = at.ProvenIssuer(ctx)
 	}
-	return Lookup{at, g, sync.OnceValue(func() issuer.ExclusiveIssuer {
-		iss, err := at.ProvenIssuer(ctx)
-		if err != nil {
-			at.Options.Logger.WarnContext(ctx, "numbers are not checked against their counters", "error", err)
+	var iss issuer.ExclusiveIssuer
+	unopened := make(chan struct{}, 1) // a sync.Once would keep testing/synctest from advancing during a request
+	unopened <- struct{}{}
+	return Lookup{at, g, func() issuer.ExclusiveIssuer {
+		if _, first := <-unopened; first {
+			defer close(unopened)
+			var err error
+			if iss, err = at.ProvenIssuer(ctx); err != nil {
+				at.Options.Logger.WarnContext(ctx, "numbers are not checked against their counters", "error", err)
+			}
 		}
 		return iss
-	})}, err
+	}}, err
 }
 
 // counters returns the issuer of a scope, nil if there is none to ask. That of a URL scope may have only its pointer.

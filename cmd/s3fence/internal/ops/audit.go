@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +15,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/audit"
+	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
@@ -144,15 +144,21 @@ it.`,
 	f.IntVar(&o.maxKeys, "max-keys-in-html", audit.DefaultMaxKeys, "maximum number of keys in the HTML report; keys with violations come first")
 	f.BoolVar(&o.abort, "abort-uploads", false, "abort abandoned multipart uploads")
 	f.DurationVar(&o.olderThan, "older-than", audit.DefaultOlderThan, "minimum age at which a multipart upload counts as abandoned; 0 includes all uploads")
-	f.IntVar(&o.concurrency, "concurrency", 32, "number of objects to check concurrently")
+	f.IntVar(&o.concurrency, "concurrency", 0,
+		fmt.Sprintf("number of objects and scopes to read concurrently (default: %d, up to %d, fewer if the store throttles)", pool.Start, pool.Most))
 	f.BoolVar(&o.newest, "no-versions", false, "check only the current version of each object")
 	f.BoolVar(&o.all, "all", false, "also print informational notes, such as older versions without a fence record")
-	c.RunE = func(c *cobra.Command, args []string) error { return runAudit(c.Context(), op, args[0], o) }
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if err := cli.CheckConcurrency(o.concurrency); err != nil && f.Changed("concurrency") {
+			return err
+		}
+		return runAudit(c.Context(), op, args[0], o)
+	}
 	return c
 }
 
 func runAudit(ctx context.Context, op *Operator, url string, o auditFlags) (err error) {
-	if err := cmp.Or(cli.CheckConcurrency(o.concurrency), cli.NotURL(o.html), cli.NotURL(o.from)); err != nil {
+	if err := cmp.Or(cli.NotURL(o.html), cli.NotURL(o.from)); err != nil {
 		return err
 	}
 	switch {
@@ -172,10 +178,6 @@ func runAudit(ctx context.Context, op *Operator, url string, o auditFlags) (err 
 		return err
 	}
 	defer closeFrom()
-	s, err := op.stores.Bucket(ctx, bucket)
-	if err != nil {
-		return err
-	}
 	g, err := op.scopes.Guard(ctx, bucket)
 	if err != nil {
 		return err
@@ -201,19 +203,10 @@ func runAudit(ctx context.Context, op *Operator, url string, o auditFlags) (err 
 	bar := op.out.Terminal.Progress("auditing", console.Unknown, console.Objects)
 	defer bar.End()
 	opts.Progress = func(n, _ int64) { bar.At(n) }
-	var sharedPrefixes []string
-	readFence := opts.Exclusive
-	opts.Exclusive = func(ctx context.Context, name string) (*engine.ExclusiveScope, error) {
-		f, err := readFence(ctx, name)
-		if f != nil && f.Workers && !engine.IsLeft(f.Claim()) && !slices.Contains(sharedPrefixes, f.Owns[0]) {
-			sharedPrefixes = append(sharedPrefixes, f.Owns...)
-		}
-		return f, err
-	}
 	if page != nil {
 		opts.History = page.Add
 	}
-	sum, err := audit.Run(ctx, s.Store, opts, func(f audit.Finding) error {
+	sum, err := audit.Run(ctx, g.Store(), opts, func(f audit.Finding) error {
 		if page != nil {
 			page.Found(f)
 		}
@@ -224,7 +217,7 @@ func runAudit(ctx context.Context, op *Operator, url string, o auditFlags) (err 
 	})
 	bar.End()
 	j := auditJSON{Op: "audit", URL: url, Audit: report.NewAudit(sum)}
-	j.WorkerScopes = sharedPrefixes
+	j.WorkerScopes = sum.SharedPrefixes
 	if page != nil {
 		if perr := page.Save(sum); perr != nil {
 			err = errors.Join(err, perr)
