@@ -86,7 +86,7 @@ var ErrUnlisted = errors.New("scopes may be missing")
 // Status yields the state of each scope: first those with a fence, in the order of the fences' keys,
 // then those that only have a counter, then those that have lost both. [engine.ProfileScope] is left out
 // unless it has a problem or is selected. Status changes nothing, and keeps in memory only the names and
-// prefixes of all scopes and the state of 16 at a time.
+// prefixes of all scopes and the state of at most 1,024 at a time.
 //
 // A yielded error concerns the whole site: a store that has not passed the store test, [ErrUnlisted],
 // or a selected scope that does not exist ([engine.ErrNotFound]). Status continues with what it can
@@ -96,6 +96,7 @@ func (s Admin) Status(ctx context.Context, o StatusOptions) iter.Seq2[ScopeStatu
 		in := &inspection{
 			Admin: s, StatusOptions: o, homes: make(map[string]home), buckets: make(map[string]engine.Store),
 			traces: make(map[string]traces), copied: make(map[string]bool), newest: make(generations), index: engine.NewFenceIndex(),
+			searches: make(chan struct{}, maxSearches),
 		}
 		if err := in.begin(ctx); err != nil {
 			yield(ScopeStatus{}, err)
@@ -125,11 +126,15 @@ type inspection struct {
 	covered  coverage
 	newest   generations
 	index    *engine.FenceIndex
+	searches chan struct{} // a semaphore for the checks that may search for overlapping scopes
 
 	mu      sync.Mutex
 	homes   map[string]home
 	buckets map[string]engine.Store
 }
+
+// maxSearches limits the concurrent searches for overlapping scopes, because each sends concurrent requests of its own.
+const maxSearches = 16
 
 // traces holds one scope's list of owners and its highest-numbered object. Either may be nil.
 type traces struct{ owners, highest *engine.Trace }
@@ -171,17 +176,20 @@ func (in *inspection) begin(ctx context.Context) (err error) {
 	if err != nil || in.URL == "" {
 		return err
 	}
-	if in.root, _, err = in.open(ctx, in.URL, ""); err != nil {
+	g, _, err := in.open(ctx, in.URL, "")
+	if err != nil {
 		return err
 	}
-	in.root = indexed(in.root, in.index)
+	in.root = indexed(g, in.index)
 	in.folder = strings.TrimSuffix(in.URL, "/") + "/"
-	in.unproven = in.checkStore(ctx)
+	var checking sync.WaitGroup
+	defer checking.Wait()
+	checking.Go(func() { in.unproven = in.checkStore(ctx) })
 	// Read the traces before the fences, so that an intact fence cannot be below them. Errors are
 	// ignored: the role need not have access to the data, and other errors recur when the fences are
-	// read.
+	// read. With the index, the search would read every named scope's fence instead of only listing it.
 	in.sampled = true
-	for t, err := range in.root.Traces(ctx, in.folder) {
+	for t, err := range g.Traces(ctx, in.folder) {
 		in.sampled = in.sampled && err == nil
 		if err != nil || t == nil || engine.ParentScope(t.Scope) != "" || IsCopy(t) {
 			continue
@@ -199,7 +207,7 @@ func (in *inspection) begin(ctx context.Context) (err error) {
 }
 
 func (in *inspection) one(ctx context.Context) (ScopeStatus, error) {
-	st, missing := in.inspect(ctx, in.Scope, true)
+	st, missing := in.inspect(ctx, in.locate(ctx, in.Scope), true)
 	if missing && st.Fence.Issuer == (engine.IssuerID{}) && st.Fence.Claim == nil && len(st.Problems) == 0 {
 		var lacks []string
 		if _, ofURL := scopename.Bucket(in.Scope); in.Issuer != nil && !ofURL {
@@ -224,21 +232,22 @@ func (in *inspection) all(ctx context.Context, yield func(ScopeStatus, error) bo
 	seen := make(map[string]bool)
 	shown := make(map[string]bool) // by the URL of the fence
 	listed := in.root != nil
-	each := func(scopes iter.Seq2[string, error], do func(string) ScopeStatus) bool {
-		fresh := func(yield func(string, error) bool) {
-			for scope, err := range scopes {
-				skip := err == nil && (seen[scope] || !in.wanted(scope))
-				listed = listed && err == nil
-				if err == nil {
-					seen[scope] = true
-					in.newest.note(scope)
-				}
-				if !skip && !yield(scope, err) {
-					return
-				}
+	each := func(scopes iter.Seq2[string, error], do inspector) bool {
+		var fresh []string
+		var unlisted error
+		for scope, err := range scopes {
+			if err != nil {
+				listed = false
+				unlisted = fmt.Errorf("%w: %w", ErrUnlisted, err)
+				break
 			}
+			if !seen[scope] && in.wanted(scope) {
+				fresh = append(fresh, scope)
+			}
+			seen[scope] = true
+			in.newest.note(scope)
 		}
-		for st, err := range inOrder(ctx, fresh, do) {
+		for st, err := range in.inOrder(ctx, fresh, do) {
 			in.noteCopies(st.Fence.Exclusive)
 			if in.elsewhere(st.Fence.Exclusive) || (in.newest.superseded(st.Scope) && st.Fence.Exclusive == nil) {
 				continue
@@ -250,17 +259,17 @@ func (in *inspection) all(ctx context.Context, yield func(ScopeStatus, error) bo
 				continue
 			}
 			in.covered.note(st, in.folder)
-			if (err != nil || st.Scope != "") && !yield(st, err) {
+			if (err != nil || st.Scope != "") && (!yield(st, err) || err != nil) {
 				return false
 			}
 		}
-		return ctx.Err() == nil
+		return (unlisted == nil || yield(ScopeStatus{}, unlisted)) && ctx.Err() == nil
 	}
 	var roots []*engine.Guard
 	if in.root != nil {
 		roots = append(roots, in.root)
-		if !each(in.root.Scopes(ctx, "scopes"), func(scope string) ScopeStatus {
-			st, _ := in.inspect(ctx, scope, false)
+		if !each(in.root.Scopes(ctx, "scopes"), func(ctx context.Context, l located) ScopeStatus {
+			st, _ := in.inspect(ctx, l, false)
 			return st
 		}) {
 			return
@@ -268,12 +277,12 @@ func (in *inspection) all(ctx context.Context, yield func(ScopeStatus, error) bo
 	}
 	fencesListed := listed
 	fenced := len(seen) > 0
-	byCounter := func(scope string) ScopeStatus {
-		st, _ := in.inspect(ctx, scope, false)
-		if scope == engine.ProfileScope && len(st.Problems) == 0 {
+	byCounter := func(ctx context.Context, l located) ScopeStatus {
+		st, _ := in.inspect(ctx, l, false)
+		if l.scope == engine.ProfileScope && len(st.Problems) == 0 {
 			return ScopeStatus{}
 		}
-		mine := in.traces[scope] != traces{} || (st.Counter != nil && st.Counter.Home == in.rootURL())
+		mine := in.traces[l.scope] != traces{} || (st.Counter != nil && st.Counter.Home == in.rootURL())
 		if fencesListed && !mine && len(st.Problems) > 0 && onlyDenials(st.Problems) {
 			st.Problems = nil
 			st.Foreign = true
@@ -284,7 +293,7 @@ func (in *inspection) all(ctx context.Context, yield func(ScopeStatus, error) bo
 		return
 	}
 	if in.root == nil {
-		each(issuer.URLScopes(ctx, in.Issuer), func(scope string) ScopeStatus { return in.inspectItem(ctx, scope) })
+		each(issuer.URLScopes(ctx, in.Issuer), in.inspectItem)
 		return
 	}
 	// A fence record of any other scope shows that its fence and counter were lost, unless the fence is
@@ -300,8 +309,8 @@ func (in *inspection) all(ctx context.Context, yield func(ScopeStatus, error) bo
 				return
 			}
 		}
-	}, func(scope string) ScopeStatus {
-		if st, _ := in.inspect(ctx, scope, wiped || in.seemsConverted(ctx, in.traces[scope].highest, fenced)); len(st.Problems) > 0 {
+	}, func(ctx context.Context, l located) ScopeStatus {
+		if st, _ := in.inspect(ctx, l, wiped || in.seemsConverted(ctx, in.traces[l.scope].highest, fenced)); len(st.Problems) > 0 {
 			return st
 		}
 		return ScopeStatus{}
@@ -359,44 +368,6 @@ func (in *inspection) elsewhere(f *engine.ExclusiveScope) bool {
 	return !slices.ContainsFunc(f.Owns, func(owned string) bool { return scopename.Overlap(owned, selected) })
 }
 
-// inOrder applies do to 16 scopes at a time, and yields the results in the scopes' order.
-func inOrder(ctx context.Context, scopes iter.Seq2[string, error], do func(string) ScopeStatus) iter.Seq2[ScopeStatus, error] {
-	return func(yield func(ScopeStatus, error) bool) {
-		var batch [16]ScopeStatus
-		var running sync.WaitGroup
-		n := 0
-		flush := func() bool {
-			running.Wait()
-			for _, st := range batch[:n] {
-				if err := ctx.Err(); err != nil {
-					yield(ScopeStatus{}, err)
-					return false
-				}
-				if !yield(st, nil) {
-					return false
-				}
-			}
-			n = 0
-			return true
-		}
-		for scope, err := range scopes {
-			if err != nil {
-				if flush() {
-					yield(ScopeStatus{}, fmt.Errorf("%w: %w", ErrUnlisted, err))
-				}
-				return
-			}
-			st := &batch[n]
-			running.Go(func() { *st = do(scope) })
-			n++
-			if n == len(batch) && !flush() {
-				return
-			}
-		}
-		flush()
-	}
-}
-
 // at opens the root at url, once.
 func (in *inspection) at(ctx context.Context, url string) (home, error) {
 	in.mu.Lock()
@@ -417,32 +388,55 @@ func (in *inspection) at(ctx context.Context, url string) (home, error) {
 	return h, nil
 }
 
+// A located is a scope whose issuer was looked up.
+type located struct {
+	scope string
+	// site has the scope's issuer. root is where to look for the fence, unless the counter records a home.
+	site       Admin
+	root, home string
+	// unknown is why the issuer is not known, and unreadable why the counter could not be read.
+	unknown, unreadable error
+}
+
+// locate finds the issuer of a scope, and the home of its fence.
+func (in *inspection) locate(ctx context.Context, scope string) located {
+	l := located{scope: scope, site: in.Admin, root: in.rootURL()}
+	bucket, ofURL := scopename.Bucket(scope)
+	if ofURL {
+		l.root = "s3://" + bucket + "/"
+	}
+	if l.root != "" && (ofURL || in.DefaultIssuer) {
+		h, err := in.at(ctx, l.root)
+		if err == nil {
+			l.site, err = in.beside(ctx, scope, in.reader(h), l.root)
+			err = unlessDenied(err) // a role that uses the table needs no access to the counters in the bucket
+		}
+		if l.unknown = err; err != nil {
+			return l
+		}
+	}
+	l.home, l.unreadable = l.site.follow(ctx, scope)
+	return l
+}
+
 // inspect reads one scope. missing reports that it has no counter. If expected is set, a fence record
 // of a scope that has neither fence nor counter shows that both were lost.
-func (in *inspection) inspect(ctx context.Context, scope string, expected bool) (st ScopeStatus, missing bool) {
+func (in *inspection) inspect(ctx context.Context, l located, expected bool) (st ScopeStatus, missing bool) {
+	scope := l.scope
 	st.Scope = scope
 	st.inside = in.URL
 	if t := in.traces[scope].highest; t != nil {
 		st.inside = t.URL
 	}
-	root := in.rootURL()
-	bucket, ofURL := scopename.Bucket(scope)
-	if ofURL {
-		root = "s3://" + bucket + "/"
+	if l.unknown != nil {
+		st.note(l.unknown)
+		return st, false
 	}
-	s := in.Admin
-	if root != "" && (ofURL || s.DefaultIssuer) {
-		h, err := in.at(ctx, root)
-		if err == nil {
-			s, err = s.beside(ctx, scope, in.reader(h), root)
-			err = unlessDenied(err) // a role that uses the table needs no access to the counters in the bucket
-		}
-		st.note(err)
-		if err != nil {
-			return st, false
-		}
-	}
-	home, unreadable := s.follow(ctx, scope)
+	s := l.site
+	root := l.root
+	home := l.home
+	unreadable := l.unreadable
+	_, ofURL := scopename.Bucket(scope)
 	st.IssuerName = s.IssuerName
 	// The fence is read first: a counter that is read later can't be below it, unless the counter was
 	// rolled back.
@@ -587,7 +581,9 @@ func (in *inspection) checkExclusive(ctx context.Context, g *engine.Guard, f *en
 		next, err = next.Exclusive(g.Home())
 	}
 	if err == nil {
+		in.searches <- struct{}{}
 		_, err = g.Claim(ctx, next, &engine.ClaimOptions{DryRun: true}) // the first claim checks for overlaps
+		<-in.searches
 	}
 	if errors.Is(err, engine.ErrStale) { // a newer owner has claimed the scope since f was read
 		return nil

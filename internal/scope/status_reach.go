@@ -26,8 +26,8 @@ func (in *inspection) unrelated(st ScopeStatus) bool {
 
 // inspectItem reads a URL scope that has an item in the table. The status is zero if this store has no such scope. The
 // item may belong to a bucket of another store, or to one whose state was removed.
-func (in *inspection) inspectItem(ctx context.Context, scope string) ScopeStatus {
-	st, _ := in.inspect(ctx, scope, false)
+func (in *inspection) inspectItem(ctx context.Context, l located) ScopeStatus {
+	st, _ := in.inspect(ctx, l, false)
 	switch {
 	case slices.ContainsFunc(st.Problems, func(err error) bool { return errors.Is(err, engine.ErrNoBucket) }):
 		return ScopeStatus{}
