@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"strings"
+	"sync"
 
 	"github.com/s3fence/s3fence/internal/base/dynamo"
 	"github.com/s3fence/s3fence/internal/base/redact"
@@ -39,6 +40,18 @@ func indexed(g *engine.Guard, index *engine.FenceIndex) *engine.Guard {
 	o := g.Options()
 	o.FenceIndex = index
 	return engine.New(g.Store(), &o)
+}
+
+// concurrent returns an Admin like s whose Guard may be called concurrently.
+func (s Admin) concurrent() Admin {
+	open := s.Guard
+	var mu sync.Mutex
+	s.Guard = func(ctx context.Context, url, home string) (*engine.Guard, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		return open(ctx, url, home)
+	}
+	return s
 }
 
 // open returns a Guard for url, and the key in url.

@@ -9,13 +9,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // PlanRepairs plans a repair, as [Admin.PlanRepair] does, for every scope that has a counter, a fence or
 // a scanned object, [engine.ProfileScope] included, in the order of their names. It reads each object
-// once.
+// once, and examines the scopes concurrently.
 //
 // It is more cautious than PlanRepair, because it does not know which scopes belong to this issuer or
 // where they write. A counter is not changed if nothing of its scope was found ([ErrNoEvidence]), or if
@@ -29,7 +30,8 @@ func (s Admin) PlanRepairs(ctx context.Context, o RepairOptions) (repairs []*Rep
 	if len(o.Owns) > 0 {
 		return nil, fmt.Errorf("%w: RepairOptions.Owns is for one scope", engine.ErrInvalid)
 	}
-	found := survey{Admin: s, RepairOptions: o, all: true, scopes: make(map[string]*evidence)}
+	found := s.newSurvey(o)
+	found.all = true
 	urls := slices.Concat(o.Roots, o.Scan)
 	roots, err := found.roots(ctx, urls, "")
 	if err != nil {
@@ -56,44 +58,47 @@ func (s Admin) PlanRepairs(ctx context.Context, o RepairOptions) (repairs []*Rep
 		}
 	}
 	profiles, err := s.profiles(ctx, urls, "")
+	if err == nil {
+		err = found.scanProfiles(ctx, profiles)
+	}
 	if err != nil {
 		return nil, err
 	}
-	newest := make(generations)
-	index := engine.NewFenceIndex()
-	for scope := range found.scopes {
-		newest.note(scope)
+	scopes := slices.DeleteFunc(slices.Sorted(maps.Keys(found.scopes)), func(scope string) bool {
+		return engine.ParentScope(scope) != "" // a derived scope has no counter
+	})
+	if repairs, err = found.planEach(ctx, scopes); err != nil {
+		return nil, err
 	}
-	for _, scope := range slices.Sorted(maps.Keys(found.scopes)) {
-		if scope == engine.ProfileScope || engine.ParentScope(scope) != "" { // a derived scope has no counter
-			continue
-		}
-		if newest.superseded(scope) {
-			repairs = append(repairs, &Repair{Scope: scope, Left: true})
-			continue
-		}
-		r := found.planOneOfAll(ctx, scope)
+	others := slices.DeleteFunc(slices.Clone(repairs), func(r *Repair) bool { return r.Scope == engine.ProfileScope })
+	refuseOverlaps(others)
+	index := engine.NewFenceIndex()
+	var further []string // the profiles of the roots and the buckets that only the plans have shown
+	for _, r := range others {
 		r.index = index
-		repairs = append(repairs, r)
 		if r.home != nil {
 			more, err := s.profiles(ctx, slices.Concat([]string{r.home.Home()}, r.Owns), r.home.Home())
 			if err != nil {
 				return nil, err
 			}
-			profiles = append(profiles, more...)
+			further = append(further, more...)
 		}
 	}
-	refuseOverlaps(repairs)
-	slices.Sort(profiles)
-	if err := found.scan(ctx, found.unscanned(slices.Compact(profiles)), "", engine.ProfileScope); err != nil {
+	further = slices.DeleteFunc(found.unscanned(further), func(url string) bool { return slices.Contains(profiles, url) })
+	if err := found.scanProfiles(ctx, further); err != nil {
 		return nil, err
 	}
-	if found.scopes[engine.ProfileScope] != nil {
-		r := found.planOneOfAll(ctx, engine.ProfileScope)
-		repairs = append(repairs, r)
+	if len(further) > 0 && found.scopes[engine.ProfileScope] != nil { // its plan lacks their evidence
+		again := found.fork(engine.ProfileScope).planOneOfAll(ctx, engine.ProfileScope)
+		repairs = slices.Concat(others, []*Repair{again})
 		slices.SortFunc(repairs, func(a, b *Repair) int { return strings.Compare(a.Scope, b.Scope) })
 	}
 	return repairs, cmp.Or(ctx.Err(), unlisted)
+}
+
+// scanProfiles reads those of the profiles at urls that RepairOptions.Scan does not cover.
+func (s *survey) scanProfiles(ctx context.Context, urls []string) error {
+	return s.scan(ctx, slices.Compact(slices.Sorted(slices.Values(s.unscanned(urls)))), "", engine.ProfileScope)
 }
 
 // refuseOverlaps refuses the rebuilds whose prefixes overlap. Only one of two such scopes can have been
@@ -134,9 +139,37 @@ func lostOverlap(scope, url string) error {
 	}
 }
 
+// planEach plans the scopes concurrently, and returns the plans in the scopes' order. Each scope must be in s.scopes.
+func (s *survey) planEach(ctx context.Context, scopes []string) ([]*Repair, error) {
+	newest := make(generations)
+	for scope := range s.scopes {
+		newest.note(scope)
+	}
+	s.scanner.turn = make(chan struct{}, 1)
+	defer func() { s.scanner.turn = nil }()
+	admin := s.concurrent()
+	repairs := make([]*Repair, len(scopes))
+	plan := func(ctx context.Context, nth int, scope string) struct{} {
+		if newest.superseded(scope) {
+			repairs[nth] = &Repair{Scope: scope, Left: true}
+			return struct{}{}
+		}
+		own := s.fork(scope)
+		own.Admin = admin
+		repairs[nth] = own.planOneOfAll(ctx, scope)
+		return struct{}{}
+	}
+	for _, err := range pool.Run(ctx, 0, pool.Items(slices.Values(scopes)), func() bool { return true }, plan) {
+		if err != nil {
+			return nil, err
+		}
+	}
+	return repairs, nil
+}
+
+// planOneOfAll plans one scope, and switches s to its issuer.
 func (s *survey) planOneOfAll(ctx context.Context, scope string) *Repair {
 	r := &Repair{Scope: scope, Scanned: scope == engine.ProfileScope} // the profiles are always read
-	defer func(all Admin) { s.Admin = all }(s.Admin)
 	named := slices.Concat(s.Roots, s.Scan, []string{s.IssuerName})
 	if !slices.ContainsFunc(named, func(url string) bool { return !copied(scope, url) }) {
 		r.Err = s.ofOtherBucket(scope)

@@ -2,9 +2,7 @@ package scope
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -96,10 +94,28 @@ func (e *evidence) highest(id engine.IssuerID) int64 {
 type survey struct {
 	Admin
 	RepairOptions
-	all              bool // all scopes are repaired
-	scopes           map[string]*evidence
-	objects, corrupt int64
-	empty            []string // the prefixes of RepairOptions.Scan without an object
+	all     bool // all scopes are repaired
+	scopes  map[string]*evidence
+	scanner *scanner
+	corrupt int64
+	empty   []string // the prefixes of RepairOptions.Scan without an object
+}
+
+func (s Admin) newSurvey(o RepairOptions) *survey {
+	return &survey{Admin: s, RepairOptions: o, scopes: make(map[string]*evidence), scanner: &scanner{progress: o.Progress}}
+}
+
+// fork returns a survey that has only a copy of the evidence for one scope, which s must know. A plan adds to
+// its survey's evidence, and switches its issuer.
+func (s *survey) fork(scope string) *survey {
+	e := *s.scopes[scope]
+	e.fences = maps.Clone(e.fences)
+	e.objects = maps.Clone(e.objects)
+	e.homes = maps.Clone(e.homes)
+	e.ended = slices.Clone(e.ended)
+	own := *s
+	own.scopes = map[string]*evidence{scope: &e}
+	return &own
 }
 
 func (s *survey) evidenceFor(scope string) *evidence {
@@ -133,8 +149,8 @@ func (s *survey) scan(ctx context.Context, urls []string, home, scope string) er
 		if err != nil {
 			return err
 		}
-		before := s.objects
-		for info, err := range ownableObjects(ctx, g, prefix) {
+		empty := true
+		for info, err := range s.scanner.ownable(ctx, g, prefix) {
 			switch {
 			case engine.ReasonOf(err) == engine.ErrCorruptRecord:
 				s.corrupt++
@@ -145,31 +161,14 @@ func (s *survey) scan(ctx context.Context, urls []string, home, scope string) er
 			case info.Record != nil && ((scope == "" && engine.ParentScope(info.Record.Scope) == "") || info.Record.Scope == scope):
 				s.evidenceFor(info.Record.Scope).note(info)
 			}
-			s.objects++
-			if s.Progress != nil {
-				s.Progress(s.objects)
-			}
+			empty = false
+			s.scanner.count()
 		}
-		if s.objects == before && prefix != "" && slices.Contains(s.Scan, url) {
+		if empty && prefix != "" && slices.Contains(s.Scan, url) {
 			s.empty = append(s.empty, url)
 		}
 	}
 	return nil
-}
-
-// ownableObjects yields the objects under prefix. For a prefix such as a/, it first yields the object a, which
-// the prefix's scope also owns. That is the only object that a single-file scope writes.
-func ownableObjects(ctx context.Context, g *engine.Guard, prefix string) iter.Seq2[engine.Info, error] {
-	return func(yield func(engine.Info, error) bool) {
-		if key, isFolder := strings.CutSuffix(prefix, "/"); isFolder && key != "" {
-			switch info, err := g.Stat(ctx, key); {
-			case errors.Is(err, engine.ErrNotFound), errors.Is(err, engine.ErrDenied): // a role limited to the prefix may not read that key
-			case !yield(info, err):
-				return
-			}
-		}
-		g.Walk(ctx, prefix, &engine.WalkOptions{Tombstones: true, Own: true})(yield)
-	}
 }
 
 // copied reports whether scope is a URL scope of a different bucket than url, so that its objects at
