@@ -275,7 +275,8 @@ func TestAuditMinIO(t *testing.T) {
 			env := serverEnv(server, d)
 			env["S3FENCE_ISSUER"] = "dynamodb://" + table
 			page := filepath.Join(t.TempDir(), "audit.html")
-			args := []string{"s3://" + a.bucket, "--html", page}
+			// The default window has more connections than the smaller bucket has objects.
+			args := []string{"s3://" + a.bucket, "--html", page, "--concurrency", "32"}
 			if heads { // the last run aborts the uploads
 				args = append(args, "--abort-uploads", "--older-than", "0")
 			}
