@@ -144,9 +144,10 @@ func (g *Guard) walk(ctx context.Context, prefix string, o WalkOptions, queue ch
 			}
 		}
 	}
-	observe := func(ctx context.Context, _ int, w *walked) bool {
+	observe := func(ctx context.Context, _ int, w *walked) struct{} {
 		w.info, w.err = g.Stat(ctx, w.info.Key)
-		return offer(ctx, w.observed, struct{}{})
+		pool.Idle(ctx, func() { offer(ctx, w.observed, struct{}{}) })
+		return struct{}{}
 	}
 	for range pool.Run(ctx, o.Concurrency, pool.Items(unobserved), func() bool { return true }, observe) {
 		// The results are in the queue. The only error is that of ctx, which Walk reports.

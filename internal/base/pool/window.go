@@ -167,6 +167,21 @@ func (w *window) watch(ctx context.Context) context.Context {
 // Runs reports whether ctx belongs to an item that a pool is running.
 func Runs(ctx context.Context) bool { return ctx.Value(windowKey{}) != nil }
 
+// Idle calls wait, during which the item of ctx keeps its place in the window but uses no descriptors. Other windows
+// may then use them, such as the one that the item is waiting for.
+func Idle(ctx context.Context, wait func()) {
+	if w, ok := ctx.Value(windowKey{}).(*window); ok {
+		hold := func(n int64) {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.hold(n)
+		}
+		hold(-w.descriptors(0))
+		defer hold(w.descriptors(0))
+	}
+	wait()
+}
+
 // SlowDown halves the adaptive window in which the item of ctx runs, if there is one. A store's
 // adapter calls it when a request is throttled: the item's own error comes only after all retries.
 func SlowDown(ctx context.Context) {
