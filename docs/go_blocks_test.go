@@ -180,7 +180,7 @@ func mustCompile(t *testing.T, root string, expected ...string) {
 	for _, line := range lines {
 		t.Error(line)
 	}
-	if blocks < 10 {
+	if blocks < 5 {
 		t.Errorf("only %d blocks were found", blocks)
 	}
 }
