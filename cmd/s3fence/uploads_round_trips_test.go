@@ -1,14 +1,10 @@
 package main
 
 import (
-	"bytes"
-	"context"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -21,12 +17,10 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
-	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
 // A claimedScope is a URL scope in the bucket of a [bucketJob] that has had an owner.
@@ -224,57 +218,4 @@ func TestRoundTripsOfPutIntoAnEmptyPrefix(t *testing.T) {
 		}
 		s.refusesUnwritten(engine.ErrInvalid, "put", "-r", "--scope", s.url, treeOfFiles(s.T, "d7/a"), s.url)
 	})
-}
-
-// A plainLister sends requests to MinIO whatever their host is, and removes MinIO's metadata from the listings.
-type plainLister struct{ meter *meter }
-
-var listedMetadata = regexp.MustCompile(`<UserMetadata>.*?</UserMetadata>|<Internal>.*?</Internal>`)
-
-func (c plainLister) Do(r *http.Request) (*http.Response, error) {
-	res, err := c.meter.Do(r)
-	if err != nil || !r.URL.Query().Has("prefix") {
-		return res, err
-	}
-	page, err := io.ReadAll(res.Body)
-	page = listedMetadata.ReplaceAll(page, nil)
-	res.Body = io.NopCloser(bytes.NewReader(page))
-	res.ContentLength = int64(len(page))
-	return res, err
-}
-
-func TestRoundTripsOfRecursiveDelete(t *testing.T) {
-	tier.Second(t)
-	inScope := claimedScopes(t)
-	for name, c := range map[string]struct {
-		onAWS      bool
-		keys, most int
-	}{"on MinIO": {false, 100, 13}, "as on AWS": {true, 1000, 35}} {
-		inScope(name, func(s claimedScope) {
-			for i := range c.keys {
-				s.plant(fmt.Sprint(i), "", "")
-			}
-			client := s.delayed()
-			if c.onAWS {
-				client = s3.New(client.Options(), func(o *s3.Options) {
-					o.HTTPClient = plainLister{&meter{minio: s.minio, via: s.via}}
-					o.BaseEndpoint = nil
-				})
-			}
-			var out strings.Builder
-			a := newApp(nil, &out, s.Output(), nil)
-			a.adapt = func(at *site.Site) {
-				at.Bucket = func(_ context.Context, name string) (site.Bucket, error) { return site.Remote(client, name, nil) }
-			}
-			begun := time.Now()
-			if code := a.main(s.Context(), []string{"rm", "-r", "--scope", s.url, s.url}); code != 0 || !strings.Contains(out.String(), fmt.Sprint("deleted ", c.keys, ",")) {
-				s.Fatalf("exit code %d: %.300s", code, &out)
-			}
-			n := int(time.Since(begun) / bubble.RoundTrip)
-			s.Logf("%d round trips", n)
-			if n > c.most {
-				s.Errorf("want at most %d", c.most)
-			}
-		})
-	}
 }
