@@ -210,7 +210,8 @@ func (b *tripBench) try(ctx context.Context, t trial) (_ *tripResult, err error)
 	if err == nil {
 		err = b.script(ctx, t, t.setUp)
 	}
-	if err != nil {
+	// After a write without a response, the counted command would wait minutes for that request to expire.
+	if err = errors.Join(err, b.proxy.err()); err != nil {
 		return nil, fmt.Errorf("set-up: %w", err)
 	}
 	res, err := b.counted(ctx, t)
@@ -223,7 +224,7 @@ func (b *tripBench) try(ctx context.Context, t trial) (_ *tripResult, err error)
 	if t.untilPut {
 		err = res.cutAtFirstPut()
 	}
-	return res, errors.Join(err, b.proxy.strays())
+	return res, errors.Join(err, b.proxy.err())
 }
 
 // newBucket creates a bucket that is in use. Its first put also runs the race test of the store check.

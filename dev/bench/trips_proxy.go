@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
@@ -20,11 +21,12 @@ import (
 type tripProxy struct {
 	*httptest.Server
 	counter *rounds.Counter
-	stray   atomic.Pointer[string] // a host that was refused
+	failure atomic.Pointer[error] // of a request that the proxy did not serve
 }
 
 func newTripProxy(minio, dynalite string) *tripProxy {
-	transport := &http.Transport{MaxIdleConnsPerHost: 1024, DisableCompression: true}
+	// A request on a connection that the server is closing would get no response, so the proxy closes idle ones first.
+	transport := &http.Transport{MaxIdleConnsPerHost: 1024, IdleConnTimeout: 2 * time.Second, DisableCompression: true}
 	p := &tripProxy{counter: &rounds.Counter{Next: likeAWS{transport}}}
 	forward := &httputil.ReverseProxy{
 		Transport: p.counter,
@@ -36,12 +38,16 @@ func newTripProxy(minio, dynalite string) *tripProxy {
 			r.Out.URL.Scheme, r.Out.URL.Host, _ = strings.Cut(to, "://") // the Host header stays, since it is signed
 			r.Out.Header.Del("Expect")                                   // this server responds to it
 		},
-		// A client may abandon a request, and reports any other error itself.
-		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
+		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
+			if r.Context().Err() == nil { // a client may abandon a request
+				p.failure.Store(new(fmt.Errorf("the proxy could not forward %s %s: %w", r.Method, r.URL.Path, err)))
+			}
+			w.WriteHeader(http.StatusBadGateway)
+		},
 	}
 	p.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Host != rules.AWSEndpoint && r.Host != p.Listener.Addr().String() {
-			p.stray.Store(new(r.Host))
+			p.failure.Store(new(fmt.Errorf("the proxy refused a request for %s", r.Host)))
 			http.Error(w, "the benchmark reaches no other host", http.StatusForbidden)
 			return
 		}
@@ -77,10 +83,10 @@ func (p *tripProxy) variables() []string {
 	return all
 }
 
-// strays returns an error if a request was for another host since the last call.
-func (p *tripProxy) strays() error {
-	if host := p.stray.Swap(nil); host != nil {
-		return fmt.Errorf("the proxy refused a request for %s", *host)
+// err returns an error if the proxy has refused a request, or could not forward one, since the last call.
+func (p *tripProxy) err() error {
+	if err := p.failure.Swap(nil); err != nil {
+		return *err
 	}
 	return nil
 }
