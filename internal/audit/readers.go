@@ -35,7 +35,7 @@ func startReaders(ctx context.Context, n int) *readers {
 	}
 	r.running.Go(func() {
 		defer close(r.stopped)
-		for range pool.Run(ctx, n, reads, func() bool { return true }, do) {
+		for range pool.Run(ctx, n, reads, func() bool { return true }, do) { //nolint:errcheck // the only error is that of ctx
 			// Each read delivers its own result.
 		}
 	})

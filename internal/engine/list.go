@@ -149,8 +149,8 @@ func (g *Guard) walk(ctx context.Context, prefix string, o WalkOptions, queue ch
 		pool.Idle(ctx, func() { offer(ctx, w.observed, struct{}{}) })
 		return struct{}{}
 	}
-	for range pool.Run(ctx, o.Concurrency, pool.Items(unobserved), func() bool { return true }, observe) {
-		// The results are in the queue. The only error is that of ctx, which Walk reports.
+	for range pool.Run(ctx, o.Concurrency, pool.Items(unobserved), func() bool { return true }, observe) { //nolint:errcheck // Walk reports ctx's error
+		// The results are in the queue.
 	}
 }
 

@@ -227,7 +227,7 @@ func TestFailureOfASharedWrite(t *testing.T) {
 		f.expect("200 503 200", 1, markerRequest{}, markerRequest{at: duringHead, timeout: storeStep}, joins)
 	})
 	withMarkers(t, "the store rejects the write", func(f *markerFixture) {
-		f.rejection.Store(new(error(engine.ErrDenied)))
+		f.rejection.Store(new(engine.ErrDenied))
 		f.expect("403 200 200", 1, markerRequest{}, joins, joins)
 		if refused, more := f.o.gateway.Refused(); len(refused)+more > 0 {
 			f.Errorf("refused: %v", refused)
