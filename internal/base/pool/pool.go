@@ -121,11 +121,14 @@ func (r *run[T, R]) feed(ctx context.Context, items iter.Seq2[T, error]) {
 		if workers < atOnce {
 			workers++
 			r.wg.Go(func() {
+				var idle time.Duration
+				ctx := context.WithValue(ctx, idleKey{}, &idle)
 				for j := range r.jobs {
+					idle = 0
 					begun := time.Now()
 					value := r.do(ctx, j.nth, j.item)
 					r.breaker.note(value)
-					r.results <- result[R]{value: value, weight: j.weight, took: time.Since(begun)}
+					r.results <- result[R]{value: value, weight: j.weight, took: time.Since(begun) - idle}
 				}
 			})
 		}

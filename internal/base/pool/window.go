@@ -167,8 +167,12 @@ func (w *window) watch(ctx context.Context) context.Context {
 // Runs reports whether ctx belongs to an item that a pool is running.
 func Runs(ctx context.Context) bool { return ctx.Value(windowKey{}) != nil }
 
+// idleKey has the time that an item has spent in [Idle], as a *time.Duration.
+type idleKey struct{}
+
 // Idle calls wait, during which the item of ctx keeps its place in the window but uses no descriptors. Other windows
-// may then use them, such as the one that the item is waiting for.
+// may then use them, such as the one that the item is waiting for. The wait does not make the item slow, because it says
+// nothing about the store. Only the item's own goroutine may call Idle.
 func Idle(ctx context.Context, wait func()) {
 	if w, ok := ctx.Value(windowKey{}).(*window); ok {
 		hold := func(n int64) {
@@ -178,6 +182,10 @@ func Idle(ctx context.Context, wait func()) {
 		}
 		hold(-w.descriptors(0))
 		defer hold(w.descriptors(0))
+	}
+	if idle, ok := ctx.Value(idleKey{}).(*time.Duration); ok {
+		begun := time.Now()
+		defer func() { *idle += time.Since(begun) }()
 	}
 	wait()
 }

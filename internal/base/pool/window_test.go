@@ -120,3 +120,15 @@ func TestAlwaysThrottled(t *testing.T) {
 		})
 	}
 }
+
+func TestIdleItemsAreNotSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		most := drive(t, 0, 1000, 0, func(ctx context.Context, _ int) time.Duration {
+			Idle(ctx, func() { time.Sleep(2 * slow) })
+			return time.Millisecond
+		})
+		if most != Most {
+			t.Errorf("%d concurrently, want %d", most, Most)
+		}
+	})
+}
