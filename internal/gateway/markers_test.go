@@ -143,6 +143,9 @@ func TestIdenticalMarkersShareAWrite(t *testing.T) {
 			joins := markerRequest{at: duringHead, headers: headers}
 			responses := f.expect("200 200 200", 1, markerRequest{headers: headers}, joins, joins)
 			written := f.mem.Newest(markerKey)
+			if len(written.Body) > 0 {
+				f.Errorf("the marker holds %q", written.Body)
+			}
 			for _, w := range responses {
 				if h := w.Header(); h.Get("ETag") != written.ETag || h.Get("X-Amz-Version-Id") != written.VersionID || written.VersionID == "" {
 					f.Errorf("the response has %v, and the store %+v", h, written)
@@ -160,6 +163,9 @@ func TestIdenticalMarkersShareAWrite(t *testing.T) {
 			}
 		})
 	}
+	withMarkers(t, "another marker is written meanwhile", func(f *markerFixture) {
+		f.expect("200 200 200", 1, markerRequest{}, markerRequest{at: duringHead - 1, key: "other/"}, markerRequest{at: duringHead})
+	})
 }
 
 func TestRequestsThatShareNoWrite(t *testing.T) {
