@@ -11,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/awsenv"
+	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/site"
 )
 
@@ -31,9 +32,9 @@ func rotating(client aws.HTTPClient, credentials aws.CredentialsProvider) aws.HT
 // S3 and DynamoDB, [Clients.bounded] times out first.
 const answerTimeout = site.MaxSilence + 10*time.Second
 
-// idleConns is how many idle connections are kept: more than any concurrency in use,
-// since a new connection costs a handshake.
-const idleConns = 256
+// idleConns is how many idle connections are kept. It exceeds two adaptive windows, that of a walk and that of the work on its keys,
+// because a new connection costs a handshake, and each discarded one narrows a window.
+const idleConns = 3 * pool.Most
 
 // tune prepares a transport for many concurrent requests.
 func tune(t *http.Transport) {
