@@ -67,6 +67,16 @@ func TestStopIsBlamedOnlyForWhatItCancelled(t *testing.T) {
 	}
 }
 
+// A stale write fences the owner out, so the Gateway may have stopped by the time that the write returns.
+func TestStopIsNotBlamedForTheStaleWriteThatCausedIt(t *testing.T) {
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	stale := &engine.Refusal{Reason: engine.ErrStale}
+	if err := (&Gateway{stopped: ended}).withStopError(ended, stale); errors.Is(err, errStopped) || !errors.Is(err, stale) {
+		t.Error(err)
+	}
+}
+
 // A listenedContext never ends, and counts those that wait for its end.
 type listenedContext struct {
 	context.Context
