@@ -452,7 +452,7 @@ type recorder struct {
 func serve(t *testing.T, answer http.HandlerFunc) *recorder {
 	t.Helper()
 	r := &recorder{}
-	r.Server = loopback.NewServer(r.record(answer))
+	r.Server = loopback.NewIsolatedServer(r.record(answer))
 	t.Cleanup(r.Close)
 	return r
 }
@@ -477,6 +477,9 @@ func (r *recorder) one(t *testing.T) *http.Request {
 	t.Helper()
 	reqs := r.requests()
 	if len(reqs) != 1 {
+		for _, req := range reqs {
+			t.Log(req.Method, req.Host, req.URL, req.UserAgent())
+		}
 		t.Fatalf("%d requests, want one", len(reqs))
 	}
 	return reqs[0]

@@ -8,9 +8,12 @@ package loopback
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"sync"
 )
 
@@ -55,6 +58,23 @@ func NewUnstartedServer(h http.Handler) *httptest.Server {
 		panic(err) // as httptest does
 	}
 	return &httptest.Server{Listener: l, Config: &http.Server{Handler: h}}
+}
+
+// NewIsolatedServer is [NewServer] for a test that counts requests. [Listen] may get the port of a server that did not come from
+// this package, or whose process has ended, and whose clients are still retrying. On Linux, where all of 127.0.0.0/8 is
+// the loopback interface, this server therefore has a random address that those clients don't use.
+func NewIsolatedServer(h http.Handler) *httptest.Server {
+	if runtime.GOOS != "linux" {
+		return NewServer(h)
+	}
+	address := fmt.Sprintf("127.%d.%d.%d:0", 1+rand.IntN(254), rand.IntN(256), rand.IntN(256))
+	l, err := new(net.ListenConfig).Listen(context.Background(), "tcp4", address)
+	if err != nil {
+		panic(err) // as httptest does
+	}
+	s := &httptest.Server{Listener: l, Config: &http.Server{Handler: h}}
+	s.Start()
+	return s
 }
 
 // NewServer is [httptest.NewServer] on a listener of [Listen].
