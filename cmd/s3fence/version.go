@@ -14,7 +14,7 @@ import (
 )
 
 // sourceVersion is the newest version in CHANGELOG.md. The build of the Python package reads this line.
-const sourceVersion = "0.18.0"
+const sourceVersion = "0.19.0"
 
 // release replaces sourceVersion in a packager's build, such as a snapshot:
 // -ldflags "-X main.release=v1.2.3".
