@@ -51,7 +51,8 @@ func TestUpgradeOfAnOldSDK(t *testing.T) {
 		{upgrade, "<nil>"},
 		{upgrade, "<nil>"},
 	} {
-		if got := user.run(t, "cd app\n"+step.script+"\ngo run . "+queue.URL); !strings.HasSuffix(got, step.want) {
+		user.run(t, "cd app\n"+step.script) // alone, because bash -e goes on after a failure before &&
+		if got := user.run(t, "cd app\ngo run . "+queue.URL); !strings.HasSuffix(got, step.want) {
 			t.Fatalf("after %s, the program printed %q, want %q", step.script, got, step.want)
 		}
 	}
