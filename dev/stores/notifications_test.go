@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -28,7 +29,7 @@ import (
 	"github.com/s3fence/s3fence/worker"
 )
 
-// Ceph's sequencers have their lowest bytes first. A worker must still order the changes of a key by them.
+// Ceph's sequencers give no order. A worker must still tell its notifications apart, and recognise each one when it is delivered again.
 func TestCephNotifications(t *testing.T) {
 	t.Parallel()
 	b := startCeph(t).newBucket(t)
@@ -48,8 +49,8 @@ func TestCephNotifications(t *testing.T) {
 		check(t, handler(t.Context(), e))
 	}
 
-	// Each earlier event is first delivered after the later one, so its token is higher.
-	change := func(i int) events.S3Event {
+	var previous events.S3Event
+	for i := range 24 {
 		client := b.through(i).s3
 		if i%6 == 5 {
 			_, err = client.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &b.name, Key: new("in")})
@@ -57,14 +58,53 @@ func TestCephNotifications(t *testing.T) {
 			_, err = client.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &b.name, Key: new("in"), Body: strings.NewReader(fmt.Sprint(i))})
 		}
 		check(t, err)
-		return next()
+		e := next()
+		if i == 0 {
+			deliver(e, engine.Created)
+		} else {
+			deliver(e, engine.Replaced)
+			deliver(previous, worker.Superseded)
+		}
+		previous = e
 	}
-	want := engine.Created
-	for i := 0; i < 48; i += 2 {
-		earlier, later := change(i), change(i+1)
-		deliver(later, want)
-		deliver(earlier, worker.Superseded)
-		want = engine.Replaced
+}
+
+// S3Changes needs no order: the output follows the input, even if each earlier notification is first delivered after the later one.
+func TestCephChanges(t *testing.T) {
+	t.Parallel()
+	b := startCeph(t).newBucket(t)
+	next := b.subscribe(t)
+	outputs, err := localstack.Open(t.TempDir(), nil)
+	check(t, err)
+	defer outputs.Close()
+	g := front.Guard(engine.New(front.Unseal(outputs.Store("outputs")), nil))
+	w := worker.New(g, outputs, "scope", &worker.Options{Logger: slog.New(slog.DiscardHandler)})
+	handler := w.S3Changes(b.url("in/"), func(ctx context.Context, job *worker.Job, _, key string) error {
+		text, _ := b.get(t, key)
+		_, err := job.Put(ctx, "out", engine.Bytes([]byte(text)), nil)
+		return err
+	})
+	change := func(node int, text string) []byte {
+		_, err := b.through(node).s3.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &b.name, Key: new("in/c++ 1"), Body: strings.NewReader(text)})
+		check(t, err)
+		payload, err := json.Marshal(next())
+		check(t, err)
+		return payload
+	}
+	for i := range 4 {
+		want := fmt.Sprint("later ", i)
+		earlier, later := change(i, "earlier"), change(i+1, want)
+		for _, payload := range [][]byte{later, earlier} {
+			_, err := handler.Invoke(t.Context(), payload)
+			check(t, err)
+			_, body, err := g.Get(t.Context(), "out", nil)
+			check(t, err)
+			got, err := io.ReadAll(body)
+			check(t, errors.Join(err, body.Close()))
+			if string(got) != want {
+				t.Errorf("the output is %q, want %q", got, want)
+			}
+		}
 	}
 }
 

@@ -154,7 +154,11 @@ func (o escaper) testCommand(t *testing.T) {
 
 	// The delete of this move would remove the only copy.
 	find(t, `(are the same object)`, o.command(t, 2, "mv", own, o.url(o.folder+"./own")))
-	o.command(t, 0, "put", "doc.go", o.url(o.folder+`..dots../back\slash`))
+	key := `..dots../back\slash`
+	if o.isShared() { // two names of one object would have two key items
+		key = find(t, `same object as shared/(\S+): use that key`, o.command(t, 2, "put", "doc.go", o.url(o.folder+key)))
+	}
+	o.command(t, 0, "put", "doc.go", o.url(o.folder+key))
 }
 
 func (o escaper) testLibrary(t *testing.T) {
