@@ -1,4 +1,4 @@
-"""Times one converter under s3_changes, a named worker, Powertools' idempotency and nothing. TestPythonBenchmark runs it.
+"""Times one converter under the handlers s3_changes and s3, Powertools' idempotency and nothing. TestPythonBenchmark runs it.
 
 Powertools only skips a repeated event. Unlike s3fence, it lets an older event overwrite newer output.
 """
@@ -18,7 +18,6 @@ from urllib.parse import unquote_plus
 import boto3
 
 BUCKET = os.environ["BUCKET"]
-NAMED_SCOPE = "benchmark"
 POWERTOOLS_TABLE = "idempotency"
 
 s3 = boto3.client("s3")  # every function pays for this, and it would only add noise to a cold start
@@ -37,9 +36,9 @@ def changes():
     return worker.s3_changes(f"s3://{BUCKET}/in/")(lambda job, _, key: job.put("changes/" + key, convert(key)))
 
 
-def named():
-    worker = importlib.import_module("s3fence").Worker(f"s3://{BUCKET}", scope=NAMED_SCOPE)
-    return worker.s3(lambda job, record: job.put("named/" + key_of(record), convert(key_of(record))))
+def records():
+    worker = importlib.import_module("s3fence").Worker(f"s3://{BUCKET}/records/")
+    return worker.s3(lambda job, record: job.put("records/" + key_of(record), convert(key_of(record))))
 
 
 def put_plainly(record):
@@ -64,11 +63,11 @@ def powertools():
     return handler
 
 
-# Each column has a function that creates its handler, and the prefix of its outputs. "release" is the last release's named worker.
+# Each column has a function that creates its handler, and the prefix of its outputs. "release" is the last release's s3_changes.
 COLUMNS = {
     "s3_changes": (changes, "changes/"),
-    "named": (named, "named/"),
-    "release": (named, "named/"),
+    "release": (changes, "changes/"),
+    "s3": (records, "records/"),
     "Powertools": (powertools, "plain/"),
     "plain": (plain, "plain/"),
 }
@@ -110,8 +109,8 @@ def measure(column, first, count):
 
 
 def set_up():
-    for arguments in (["--workers", "--scope", f"s3://{BUCKET}/changes/"], ["--scope", NAMED_SCOPE]):
-        subprocess.run(["s3fence", "init", *arguments], check=True, stdout=subprocess.DEVNULL)
+    for prefix in ("changes/", "records/"):
+        subprocess.run(["s3fence", "init", "--workers", "--scope", f"s3://{BUCKET}/{prefix}"], check=True, stdout=subprocess.DEVNULL)
     dynamodb = boto3.client("dynamodb")
     dynamodb.create_table(
         TableName=POWERTOOLS_TABLE,
