@@ -22,6 +22,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/loopback"
@@ -34,10 +35,7 @@ func TestCephNotifications(t *testing.T) {
 	t.Parallel()
 	b := startCeph(t).newBucket(t)
 	next := b.subscribe(t)
-	outputs, err := localstack.Open(t.TempDir(), nil)
-	check(t, err)
-	defer outputs.Close()
-	w := worker.New(front.Guard(engine.New(front.Unseal(outputs.Store("outputs")), nil)), outputs, "scope", &worker.Options{Logger: slog.New(slog.DiscardHandler)})
+	w, _ := embeddedWorker(t)
 	deliver := func(e events.S3Event, want engine.Outcome) {
 		handler := w.S3(func(ctx context.Context, job *worker.Job, r events.S3EventRecord) error {
 			res, err := job.Put(ctx, "out", engine.Bytes([]byte(r.S3.Object.Sequencer)), nil)
@@ -52,6 +50,7 @@ func TestCephNotifications(t *testing.T) {
 	var previous events.S3Event
 	for i := range 24 {
 		client := b.through(i).s3
+		var err error
 		if i%6 == 5 {
 			_, err = client.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &b.name, Key: new("in")})
 		} else {
@@ -74,11 +73,7 @@ func TestCephChanges(t *testing.T) {
 	t.Parallel()
 	b := startCeph(t).newBucket(t)
 	next := b.subscribe(t)
-	outputs, err := localstack.Open(t.TempDir(), nil)
-	check(t, err)
-	defer outputs.Close()
-	g := front.Guard(engine.New(front.Unseal(outputs.Store("outputs")), nil))
-	w := worker.New(g, outputs, "scope", &worker.Options{Logger: slog.New(slog.DiscardHandler)})
+	w, g := embeddedWorker(t)
 	handler := w.S3Changes(b.url("in/"), func(ctx context.Context, job *worker.Job, _, key string) error {
 		text, _ := b.get(t, key)
 		_, err := job.Put(ctx, "out", engine.Bytes([]byte(text)), nil)
@@ -106,6 +101,15 @@ func TestCephChanges(t *testing.T) {
 			}
 		}
 	}
+}
+
+// embeddedWorker returns a worker whose outputs are on the embedded store, and its Guard.
+func embeddedWorker(t *testing.T) (*worker.Worker, *guard.Guard) {
+	outputs, err := localstack.Open(t.TempDir(), nil)
+	check(t, err)
+	t.Cleanup(func() { check(t, outputs.Close()) })
+	g := front.Guard(engine.New(front.Unseal(outputs.Store("outputs")), nil))
+	return worker.New(g, outputs, "scope", &worker.Options{Logger: slog.New(slog.DiscardHandler)}), g
 }
 
 // subscribe has Ceph send the bucket's notifications to the test. It returns a function that waits for the next.
