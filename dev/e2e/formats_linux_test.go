@@ -64,6 +64,9 @@ var samples = []struct{ name, scripts string }{
 
 	{"named", "named"},         // the fence and the counter of a named shared scope, with event records, and key items in a table or in the bucket
 	{"converted", "converted"}, // a fence that carries a claim, the items of swept tombstones, and a URL's shared scope with its counter in the bucket
+
+	{"88f6d5e5-named", "named"},         // a named shared scope, as released
+	{"88f6d5e5-converted", "converted"}, // a converted scope, and a URL's shared scope with its counter in the bucket, as released
 }
 
 // TestFormats opens what earlier builds have stored, and goes on writing.
