@@ -192,16 +192,7 @@ func TestGoBlocksCompile(t *testing.T) {
 }
 
 // upgradeSteps maps each break of the last release's manual, by its compiler error, to a text in the changelog's step for it.
-var upgradeSteps = map[string]string{
-	"unknown field Adopt in":          "`Adopt`",
-	"job.Stamp undefined":             "`job.Stamp`",
-	"in argument to job.Update":       "argument `stamp`",
-	"undefined: issuer.NewPosition":   "`issuer.NewPosition`",
-	"undefined: worker.GroupScope":    "`GroupScope`",
-	"w.BeginWith undefined":           "`BeginWith`",
-	"undefined: worker.OrderBySource": "`OrderBySource`",
-	"unknown field Order in":          "`OrderBySource`",
-}
+var upgradeSteps = map[string]string{}
 
 // A program that follows the last release's manual keeps compiling, unless the changelog has its upgrade step.
 func TestGoBlocksOfTheLastReleaseCompile(t *testing.T) {
