@@ -2,8 +2,10 @@ package worker_test
 
 import (
 	"context"
+	"errors"
 	"io"
 	"strings"
+	"sync"
 	"testing"
 	"testing/iotest"
 	"testing/synctest"
@@ -11,6 +13,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/worker"
 )
@@ -88,6 +91,49 @@ func TestBlockedBodyLeavesTimeToRespond(t *testing.T) {
 					t.Errorf("%s: the handler missed its deadline of %v", key, timeout)
 				}
 			}
+		})
+	}
+}
+
+// Two writes of one key with the same sequence have one write id, so the second would pass for a redelivery of the first.
+func TestWriteDuringAStreamOfItsKey(t *testing.T) {
+	for name, second := range map[string]func(context.Context, *worker.Job) (guard.Result, error){
+		"stream": func(ctx context.Context, j *worker.Job) (guard.Result, error) {
+			return j.PutStream(ctx, "k", strings.NewReader("second"), nil)
+		},
+		"put": func(ctx context.Context, j *worker.Job) (guard.Result, error) {
+			return j.Put(ctx, "k", guard.Bytes([]byte("second")), nil)
+		},
+		"delete": func(ctx context.Context, j *worker.Job) (guard.Result, error) { return j.Delete(ctx, "k", nil) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w, g, _ := open(t)
+				job := begin(t, w, "A")
+				r, pipe := io.Pipe()
+				var streaming sync.WaitGroup
+				streaming.Go(func() {
+					if res, err := job.PutStream(t.Context(), "k", r, nil); err != nil || res.Outcome != guard.Created {
+						t.Errorf("the first write: %q, %v", res.Outcome, err)
+					}
+				})
+				_, err := io.WriteString(pipe, "first")
+				check(t, err)
+				time.AfterFunc(time.Hour, func() { pipe.Close() })
+
+				soon, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				if _, err := second(soon, job); !errors.Is(err, context.DeadlineExceeded) {
+					t.Errorf("with a deadline: %v", err)
+				}
+				if _, err := second(t.Context(), job); !errors.Is(err, guard.ErrInvalid) {
+					t.Errorf("without a deadline: %v", err)
+				}
+				streaming.Wait()
+				if got := read(t, g, "k"); got != "first" {
+					t.Errorf("the key holds %q", got)
+				}
+			})
 		})
 	}
 }
