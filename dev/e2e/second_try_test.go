@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bufio"
+	"bytes"
 	"io"
 	"log"
 	"net"
@@ -52,17 +53,21 @@ func TestIssuerProfileIsRetried(t *testing.T) {
 	succeeds(t, s, "token", "issue", "--no-proof=false", "--issuer", "s3://slow-profile", "--scope", "s")
 }
 
+// By its profile, this store would complete the upload, so the stream is not staged by default.
 func TestStreamHintsAtStage(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	shareBucket(t, serverstest.SharedMinIO(t), "stage")
 	s := answering(t, http.StatusConflict, faultproxy.Rule{Method: http.MethodPost, Query: "uploadId", Times: 2})
+	saveProfile(t, "stage", 1, engine.Profile{
+		Pass: true, TimeLimited: true, LimitedWrites: true, CompletesAfterChange: true, Probe: probe.Version, AlsoEndpoints: []string{strings.TrimPrefix(s.URL, "http://")},
+	})
 	body := strings.Repeat("x", 9<<20)
-	cmd := program(t, s, "put", "--token", tokenOf48, "-", "s3://stage/k")
+	cmd := program(t, s, "put", "--no-proof=false", "--token", tokenOf48, "-", "s3://stage/k")
 	cmd.Stdin = strings.NewReader(body)
 	said, _ := cmd.CombinedOutput()
 	hasHint(t, `.* with --stage`, string(said))
-	cmd = program(t, s, "put", "--stage", "--token", tokenOf48, "-", "s3://stage/k")
+	cmd = program(t, s, "put", "--no-proof=false", "--stage", "--token", tokenOf48, "-", "s3://stage/k")
 	cmd.Stdin = strings.NewReader(body)
 	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "9437184 bytes") {
 		t.Errorf("%v: %s", err, out)
@@ -103,29 +108,40 @@ func TestFinalErrors(t *testing.T) {
 func TestUploadOvertakenAsOnAWS(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	m := serverstest.SharedMinIO(t)
-	shareBucket(t, m, "as-aws")
-	p, err := faultproxy.New(m.URL)
-	if err != nil {
-		t.Fatal(err)
+	large := make([]byte, 17<<20)
+	dir := folderOf(t, map[string][]byte{"large": large, "small": {1}})
+	for kind, c := range map[string]struct {
+		source    string
+		sentAgain bool
+	}{"file": {filepath.Join(dir, "large"), true}, "stream": {"-", false}} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			m, bucket := serverstest.SharedMinIO(t), "as-aws-"+kind
+			shareBucket(t, m, bucket)
+			p, err := faultproxy.New(m.URL)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer p.Close()
+			p.ConflictAsAWS()
+			held := p.Hold(faultproxy.Rule{Query: "partNumber=1", Fault: faultproxy.Fault{Kind: faultproxy.Hold}})
+			s, url := serverstest.At(m, p.URL()), "s3://"+bucket+"/k"
+			newer := program(t, s, "put", "--token", tokenOf48, c.source, url)
+			var said strings.Builder
+			newer.Stdin, newer.Stdout, newer.Stderr = bytes.NewReader(large), &said, &said
+			if err := newer.Start(); err != nil {
+				t.Fatal(err)
+			}
+			<-held.Reached()
+			succeeds(t, s, "put", "--token", nthToken(t, 47).String(), filepath.Join(dir, "small"), url)
+			held.Release()
+			err = newer.Wait()
+			if err != nil || strings.Contains(said.String(), "the parts are sent again") != c.sentAgain || !strings.Contains(said.String(), "previously token 47") {
+				t.Errorf("%v: %s", err, &said)
+			}
+			nothingLeft(t, m, bucket)
+		})
 	}
-	defer p.Close()
-	p.ConflictAsAWS()
-	held := p.Hold(faultproxy.Rule{Query: "partNumber=1", Fault: faultproxy.Fault{Kind: faultproxy.Hold}})
-	s, dir := serverstest.At(m, p.URL()), folderOf(t, map[string][]byte{"large": make([]byte, 17<<20), "small": {1}})
-	newer := program(t, s, "put", "--token", tokenOf48, filepath.Join(dir, "large"), "s3://as-aws/k")
-	var said strings.Builder
-	newer.Stdout, newer.Stderr = &said, &said
-	if err := newer.Start(); err != nil {
-		t.Fatal(err)
-	}
-	<-held.Reached()
-	succeeds(t, s, "put", "--token", nthToken(t, 47).String(), filepath.Join(dir, "small"), "s3://as-aws/k")
-	held.Release()
-	if err := newer.Wait(); err != nil || !strings.Contains(said.String(), "the parts are sent again") || !strings.Contains(said.String(), "previously token 47") {
-		t.Errorf("%v: %s", err, &said)
-	}
-	nothingLeft(t, m, "as-aws")
 }
 
 // prove on a store without a profile says so once; --timeout ends a write that waits.

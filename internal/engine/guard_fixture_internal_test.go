@@ -94,6 +94,8 @@ func (unguarded) commit(ctx context.Context, v verdict, _ bool, do committer) (P
 
 func (unguarded) checkFencedOut() error { return nil }
 
+func (unguarded) admitsOlderWriters() bool { return false }
+
 // openWith gives g the shared scope "s", whose fence admits every number and whose counter is verified.
 func openWith(g *Guard, table WorkerTable) *SharedScope {
 	h, _ := g.holderOf(g.Home(), "s")

@@ -26,6 +26,8 @@ type contested struct {
 	times      int64
 	old, newer engine.Token
 	begun      atomic.Bool
+	// tokenOf returns the token of the n-th older write. By default that is always old.
+	tokenOf func(n int64) engine.Token
 }
 
 func newContested(t *testing.T, times int64, key string) *contested {
@@ -35,9 +37,10 @@ func newContested(t *testing.T, times int64, key string) *contested {
 	c.UniqueETags = true
 	c.g = newGuard(c.Store)
 	c.old, c.newer = token(t, 1), token(t, 2)
+	c.tokenOf = func(int64) engine.Token { return c.old }
 	write := func() error {
 		n := c.wrote.Add(1)
-		_, err := c.g.Put(context.Background(), c.old, key, engine.Bytes([]byte(fmt.Sprint("old ", n))), &engine.PutOptions{Sequence: n})
+		_, err := c.g.Put(context.Background(), c.tokenOf(n), key, engine.Bytes([]byte(fmt.Sprint("old ", n))), &engine.PutOptions{Sequence: n})
 		return err
 	}
 	if err := write(); err != nil {

@@ -140,35 +140,108 @@ func TestContestedBetweenAttempts(t *testing.T) {
 	}
 }
 
-// TestContestedStream: a stream can't be sent again. If it is not staged, it fails at once
-// with an error that says what to do. If it is staged, it wins.
-func TestContestedStream(t *testing.T) {
-	body := strings.Repeat("stream", 2<<20)
-	put := func(c *contested, stage bool) (engine.Result, error) {
-		return c.g.PutStream(t.Context(), c.newer, "k", io.MultiReader(strings.NewReader(body)), &engine.PutOptions{Stage: stage, PartSize: engine.MinPart})
+// largeWrites returns a write of text to "k" for each kind of large body.
+func largeWrites(t *testing.T, text string) map[string]func(*contested, engine.Token) (engine.Result, error) {
+	copyFrom := func(c *contested, tok engine.Token, source *mems3.Store, from engine.CopyFrom) (engine.Result, error) {
+		if _, err := source.Put(t.Context(), from.Key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte(text))}); err != nil {
+			t.Fatal(err)
+		}
+		return c.g.Copy(t.Context(), tok, "k", from, nil)
 	}
-	c := newContested(t, 2, "k")
-	c.Now = func() time.Time { return time.Now().Add(time.Hour) } // it was written long ago
-	_, err := put(c, false)
-	if !errors.Is(err, engine.ErrConflict) || !strings.Contains(err.Error(), "PutOptions.Stage") {
-		t.Error(err)
+	return map[string]func(*contested, engine.Token) (engine.Result, error){
+		"bytes": func(c *contested, tok engine.Token) (engine.Result, error) {
+			return c.g.Put(t.Context(), tok, "k", engine.Bytes([]byte(text)), nil)
+		},
+		"stream": func(c *contested, tok engine.Token) (engine.Result, error) {
+			return c.g.PutStream(t.Context(), tok, "k", io.MultiReader(strings.NewReader(text)), nil)
+		},
+		"copy": func(c *contested, tok engine.Token) (engine.Result, error) {
+			return copyFrom(c, tok, c.Store, engine.CopyFrom{Key: "source"})
+		},
+		"copy from another store": func(c *contested, tok engine.Token) (engine.Result, error) {
+			other := mems3.New()
+			return copyFrom(c, tok, other, engine.CopyFrom{Store: other, Key: "source"})
+		},
 	}
-	if left := c.leftovers(t); len(left) > 0 {
-		t.Errorf("left behind: %q", left)
-	}
-	for name, stage := range map[string]bool{"asked for": true, "written a moment ago by another": false} {
+}
+
+// Each upload at the key meets the write of another older token, more often than a write has attempts.
+func TestHighestTokenWinsWithEveryBody(t *testing.T) {
+	text := strings.Repeat("x", 9<<20)
+	for name, write := range largeWrites(t, text) {
 		t.Run(name, func(t *testing.T) {
-			c := newContested(t, 3, "k")
-			if _, err := put(c, stage); err != nil {
+			const older = 14
+			c := newContested(t, older, "k")
+			c.Now = func() time.Time { return time.Now().Add(time.Hour) } // nothing suggests another writer
+			c.tokenOf = func(n int64) engine.Token { return token(t, n) }
+			if _, err := write(c, token(t, 100)); err != nil {
 				t.Fatal(err)
 			}
-			if got := c.Body("k"); got != body {
-				t.Errorf("it holds %d bytes", len(got))
+			if got := c.Body("k"); got != text || c.wrote.Load() <= older {
+				t.Errorf("it holds %d bytes, after %d older writes", len(got), c.wrote.Load())
 			}
 			if left := c.leftovers(t); len(left) > 0 {
 				t.Errorf("left behind: %q", left)
 			}
 		})
+	}
+}
+
+// A stream pays for staging only where an older writer could make it fail.
+func TestWhichStreamsAreStaged(t *testing.T) {
+	large := strings.Repeat("x", 9<<20)
+	for name, c := range map[string]struct {
+		text                         string
+		opts                         engine.PutOptions
+		exclusive, completes, staged bool
+	}{
+		"in a shared scope":           {text: large, staged: true},
+		"on a store that completes":   {text: large, completes: true},
+		"short":                       {text: "x"},
+		"at a unique key":             {text: large, opts: engine.PutOptions{UniqueKey: true}},
+		"in an exclusive scope":       {text: large, exclusive: true},
+		"on request, even if not due": {text: large, exclusive: true, opts: engine.PutOptions{Stage: true}, staged: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withExclusiveFixture(t, func(e *exclusiveFixture) {
+				store, g, tok := e.store, e.guard(nil), e.token(1)
+				if !c.exclusive {
+					store = mems3.New()
+					g, tok = newGuard(store), token(t, 1)
+				}
+				store.Bucket.CompletesAfterChange = c.completes
+				var staged bool
+				store.Before = func(op, key string) error {
+					if op == "create-upload" {
+						staged = staged || engine.IsOwn(key)
+					}
+					return nil
+				}
+				e.is(errorOf(g.PutStream(e.Context(), tok, "out/k", strings.NewReader(c.text), &c.opts)), nil)
+				e.is(g.Release(e.Context()), nil)
+				if staged != c.staged {
+					t.Errorf("staged: %v", staged)
+				}
+			})
+		})
+	}
+}
+
+// A stream that was not staged can't be sent again, so it fails immediately, with an error that says what to do.
+func TestStreamThatTheStoreWillNotComplete(t *testing.T) {
+	c := newContested(t, 2, "k")
+	c.Bucket.CompletesAfterChange = true // which is wrong
+	put := func(o *engine.PutOptions) error {
+		return errorOf(c.g.PutStream(t.Context(), c.newer, "k", strings.NewReader(strings.Repeat("stream", 2<<20)), o))
+	}
+	if err := put(nil); !errors.Is(err, engine.ErrConflict) || !strings.Contains(err.Error(), "PutOptions.Stage") {
+		t.Error(err)
+	}
+	if left := c.leftovers(t); len(left) > 0 {
+		t.Errorf("left behind: %q", left)
+	}
+	if err := put(&engine.PutOptions{Stage: true}); err != nil {
+		t.Error(err)
 	}
 }
 

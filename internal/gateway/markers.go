@@ -92,7 +92,6 @@ func (g *Gateway) lead(b *batch, req *request, w write, o engine.PutOptions) (en
 	defer close(b.done)
 	defer g.markers.seal(b)
 	marker := digest(req.bucket, req.key)
-	o.Stage = true // an empty stream is never staged, but the Guard would read the bucket's settings to decide that
 	w.do = func(ctx context.Context, a attempt) (engine.Result, error) {
 		// A marker that is written repeatedly says nothing about whether other keys are new.
 		_, repeated := g.markers.written.get(marker)
