@@ -69,7 +69,7 @@ var exceptions = []exception{
 	{"internal/engine/profile_save.go", "Put", "the profile under .s3fence/, which is replaced by compare-and-swap"},
 	{"guard/publish/garbage.go", "Delete", "a file that no manifest can name any more, at a key that nobody writes twice"},
 	{"internal/issuer/lease_s3.go", "DeleteVersion", "replaced versions of a counter, under .s3fence/"},
-	{"internal/issuer/legacy_signpost.go", "Put", "the signpost under .s3fence/, which only makes writers refuse"},
+	{"internal/engine/legacy_signpost.go", "Put", "the signpost under .s3fence/, which only makes writers refuse"},
 
 	{"internal/storetest/probe/", "", "scratch keys in a random folder under .s3fence/"},
 	{"internal/storetest/storecheck/scratch.go", "Put Delete DeleteVersion", "scratch keys under .s3fence/staging/"},

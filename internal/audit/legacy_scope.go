@@ -55,7 +55,8 @@ func (a *auditor) inherited(ctx context.Context, name string) (bool, error) {
 		return true, nil
 	}
 	old := a.oldFenceOf(ctx, parent)
-	return old.err == nil && (old.claim == nil || engine.IsLeft(old.claim)), nil
+	unfenced := old.err == nil || errors.Is(old.err, engine.ErrSignpost)
+	return unfenced && (old.claim == nil || engine.IsLeft(old.claim)), nil
 }
 
 // checkConverted reports the scope of a current object if that scope is unconverted.
@@ -98,6 +99,8 @@ func (a *auditor) checkOldFence(ctx context.Context, scope string) error {
 	}
 	kind, ok := fenceFaults[r.Reason]
 	switch {
+	case errors.Is(err, engine.ErrSignpost): // the fence is under a root that the audit does not know
+		return nil
 	case !ok && a.o.StartAfter == "" && strings.HasPrefix(r.URL, a.store.URL(a.o.Prefix)):
 		return nil
 	case !ok:

@@ -221,3 +221,15 @@ func TestDeletedItem(t *testing.T) {
 		}
 	})
 }
+
+// The audit's issuer does not lead to the fence, so it finds only the signpost.
+func TestSignpostDoesNotEndTheAudit(t *testing.T) {
+	withOldScope(t, func(c conversion) {
+		unconverted.Put(c.t, c.guard("second", "").Store(), "left-out/kept", "x", unconverted.Record(c.id, "uploads", 2))
+		c.convert()
+		g := c.guard("second", "")
+		if _, found := run(c.t, g.Store(), audit.Options{Prefix: "left-out/", Fence: g.Claimed}); len(found) > 0 {
+			c.t.Errorf("found %v", found)
+		}
+	})
+}

@@ -33,6 +33,11 @@ type ExclusiveOptions struct {
 	carried int64
 }
 
+// counted returns the counter of scope, as far as o shows it.
+func (o ExclusiveOptions) counted(scope string) Counted {
+	return Counted{Scope: scope, Issuer: o.Issuer, Number: max(o.Number, o.carried)}
+}
+
 // maxOwned is how many prefixes a scope may own.
 const maxOwned = 100
 
@@ -83,7 +88,7 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 			}
 			// Once the scope has had an owner, its existing prefixes conflict only with claimed scopes.
 			more := slices.DeleteFunc(slices.Clone(owns), func(url string) bool { return !f.neverOwned() && slices.Contains(f.Owns, url) })
-			if err := h.checkAlone(ctx, more, anyOverlap); err != nil {
+			if err := h.checkOverlaps(ctx, more, anyOverlap, true, o.counted(scope)); err != nil {
 				return false, err
 			}
 			if err := g.checkGained(ctx, scope, g.unsampled(f, owns)); err != nil {
@@ -98,7 +103,7 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 			// An earlier call may have added a prefix before it found the overlap with a claimed
 			// scope. ErrDenied is ignored, because a writer needs no permission to read other fences.
 			if len(contested) == 0 && len(more) < len(owns) {
-				if err := h.recheckAlone(ctx, owns, claimedOverlap); err != nil && !errors.Is(err, ErrDenied) {
+				if err := h.checkOverlaps(ctx, owns, claimedOverlap, false, o.counted(scope)); err != nil && !errors.Is(err, ErrDenied) {
 					return false, err
 				}
 			}
@@ -121,7 +126,7 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 	case o.DryRun:
 		return made, nil
 	}
-	if err := h.checkAlone(ctx, contested, anyOverlap); err != nil { // an overlapping scope was created meanwhile
+	if err := h.checkOverlaps(ctx, contested, anyOverlap, true, o.counted(scope)); err != nil { // an overlapping scope was created meanwhile
 		return nil, errors.Join(err, h.disown(ctx, f, added))
 	}
 	return f.clone(), nil
@@ -204,6 +209,13 @@ func (h *holder) convertible(ctx context.Context, o ExclusiveOptions, owns []str
 		if err != nil || claim.Scope != h.scope || IsExclusiveFence(obj.Metadata) {
 			return h.accept(nil, obj, body)
 		}
+		if isSignpost(claim) && !unused {
+			if err := h.g.checkSignpost(ctx, o.counted(h.scope)); err != nil {
+				return nil, err
+			}
+			claim.Issuer = o.Issuer
+			claim.Number = o.counted(h.scope).Number
+		}
 		f.Issuer = claim.Issuer
 		f.Number = max(claim.Number, o.Number)
 	}
@@ -215,7 +227,7 @@ func (h *holder) convertible(ctx context.Context, o ExclusiveOptions, owns []str
 	case obj.ETag == "" && unused:
 		f.WaitsFor = beforeRebuild // so that the first claim checks for overlaps, as for a fence at 0
 	default:
-		f.quietAfter(obj.Date.Add(h.bounds.RequestLifetime()+h.g.lockWait()), "its shared writers")
+		f.quietAfter(obj.Date.Add(h.bounds.RequestLifetime()+h.g.lockWait()), beforeConversion)
 	}
 	return f, nil
 }

@@ -149,8 +149,8 @@ func (g *Guard) readOther(ctx context.Context, scope otherScope, home string) (*
 		return nil, err
 	}
 	s, err := there.ScopeState(ctx, "", scope.name)
-	if errors.Is(err, errSignpost) { // it admits nobody
-		return nil, nil
+	if errors.Is(err, ErrSignpost) {
+		return g.behindSignpost(ctx, scope, home), nil
 	}
 	if err != nil || !scope.mayHave(s) {
 		return nil, err
@@ -175,6 +175,25 @@ func (g *Guard) readOther(ctx context.Context, scope otherScope, home string) (*
 		}
 	}
 	return f, nil
+}
+
+// behindSignpost is [Guard.readOther] for the fence to which the signpost under home leads. A signpost admits nobody, so the result is
+// nil if that fence can't be read.
+func (g *Guard) behindSignpost(ctx context.Context, scope otherScope, home string) *otherFence {
+	for found := range g.followSignposts(ctx, scope.name, home) {
+		f := found.fence
+		if f == nil || scope.ambiguous() || !scope.mayHave(ScopeState{Issuer: f.Issuer, Claim: f.Claim(), Exclusive: f}) {
+			continue
+		}
+		other := &otherFence{exclusive: true}
+		for _, url := range f.Owns {
+			if prefix, here := strings.CutPrefix(url, g.store.URL("")); here && !f.gaveBack() {
+				other.prefixes = append(other.prefixes, prefix)
+			}
+		}
+		return other
+	}
+	return nil
 }
 
 // mayHave reports whether fence, which is under the scope's name, may be the scope's own. A parent is not exclusive.

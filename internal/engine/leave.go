@@ -102,34 +102,42 @@ type LeftScope struct {
 // The request is conditional on the observed ETag, and expires after 30 seconds. A store that enforces
 // neither could also delete an object that a client bypassing s3fence writes to the key at that moment.
 func (l *LeftScope) Remove(ctx context.Context, key string) (removed bool, err error) {
-	c := call{g: l.g}
+	return l.g.removeIf(ctx, key, func(obj Object) (bool, error) { return l.leftover(ctx, key, obj) })
+}
+
+// removeIf deletes the object at key without a token, if unwanted reports true for it. It reports whether it did.
+func (g *Guard) removeIf(ctx context.Context, key string, unwanted func(Object) (bool, error)) (removed bool, err error) {
+	c := call{g: g}
 	for sent := false; ; {
 		obj, err := c.head(ctx, key, HeadOptions{})
 		switch {
 		case errors.Is(err, ErrNotFound):
 			return sent, nil
-		case err != nil || !l.leftover(key, obj):
+		case err != nil:
 			return false, err
 		}
-		if err = l.g.deleteObserved(ctx, key, obj); err == nil {
+		if ok, err := unwanted(obj); !ok {
+			return false, err
+		}
+		if err = g.deleteObserved(ctx, key, obj); err == nil {
 			return true, nil
 		}
 		sent = sent || classify(err) == unknown
 		if err := c.pause(ctx, err); err != nil {
-			return false, naming("remove", l.g.store.URL(key), err)
+			return false, naming("remove", g.store.URL(key), err)
 		}
 	}
 }
 
-func (l *LeftScope) leftover(key string, obj Object) bool {
-	r, err := ParseRecord(obj.Metadata[RecordKey])
-	if err != nil || (!sameCounter(r, recordOf(l.last)) && ParentScope(r.Scope) != l.last.Scope()) {
-		return false
+func (l *LeftScope) leftover(ctx context.Context, key string, obj Object) (bool, error) {
+	r, damaged := ParseRecord(obj.Metadata[RecordKey])
+	switch ours := damaged == nil && (sameCounter(r, recordOf(l.last)) || ParentScope(r.Scope) == l.last.Scope()); {
+	case !ours:
+		return false, nil
+	case IsOwn(key):
+		return strings.Contains(key, OwnPrefix+rules.StagingPrefix), nil
 	}
-	if IsOwn(key) {
-		return strings.Contains(key, OwnPrefix+rules.StagingPrefix)
-	}
-	return isTombstone(r, obj)
+	return l.g.isTombstone(ctx, key, obj)
 }
 
 // deleteObserved deletes obj under as many conditions as the store accepts.

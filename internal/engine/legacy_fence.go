@@ -30,9 +30,33 @@ func Unconverted(scope string, id IssuerID) *Refusal {
 	return r
 }
 
-// errSignpost is part of the refusal of a signpost: a fence in the old format, which a conversion has written so that
+// ErrSignpost is part of the refusal of a signpost: a fence in the old format, which a conversion has written so that
 // no old token can write in its bucket.
-var errSignpost = errors.New("its fence is under another root")
+var ErrSignpost = errors.New("its fence is under another root")
+
+func isSignpost(r Record) bool { return string(r.Issuer[:]) == scopename.Signpost }
+
+// beforeConversion is the WaitsFor of the fence that a conversion to an exclusive scope writes. Stored fences have these words.
+const beforeConversion = "its shared writers"
+
+// A Counted is the counter of a named scope, with a number that it has reached.
+type Counted struct {
+	Scope  string
+	Issuer IssuerID
+	Number int64
+}
+
+// hasRival reports whether f, a fence under another root, is one that an attempt to convert or create the counter's scope has written,
+// and that has not been used. Such a fence admits nobody unless the counter records its root, and the counter records only one.
+func (c Counted) hasRival(f *ExclusiveScope) bool {
+	switch {
+	case f.Scope != c.Scope, f.Issuer != c.Issuer, f.Issuer.Numbered(), max(f.Number, f.carried) > c.Number:
+		return false
+	case f.Workers:
+		return f.Number == 0 && !f.inRepair()
+	}
+	return f.WaitsFor == beforeConversion && len(f.entries()) == 0
+}
 
 // readUnconverted returns the claim in a scope's fence under the Guard's root, or nil if there is no fence. If the fence
 // has the current format, the error is errExclusive.
@@ -63,8 +87,8 @@ func (g *Guard) readUnconverted(ctx context.Context, scope string) (*Record, err
 		return nil, refuse(ErrCorruptRecord, err, "the fence of scope "+scope+" was edited without s3fence")
 	case r.Scope != scope:
 		return nil, refuse(ErrCorruptRecord, nil, "it should be the fence of scope "+scope+" but belongs to scope "+r.Scope)
-	case string(r.Issuer[:]) == scopename.Signpost:
-		return nil, &Refusal{Reason: ErrMalformedToken, Key: key, URL: url, Err: errSignpost, Detail: "scope " + scope + " was converted"}
+	case isSignpost(r):
+		return nil, &Refusal{Reason: ErrMalformedToken, Key: key, URL: url, Err: ErrSignpost, Detail: "scope " + scope + " was converted"}
 	}
 	return &r, nil
 }

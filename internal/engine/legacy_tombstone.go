@@ -1,18 +1,22 @@
 package engine
 
 // A tombstone is the small object with which an unconverted scope has replaced a deleted one: see legacy_fence.go. It
-// has the delete's fence record. This file recognises tombstones, and removes them after a conversion.
+// has the delete's fence record. This file recognises tombstones.
 
 import (
+	"bytes"
 	"context"
+	"crypto/md5"
 	"errors"
+	"fmt"
+	"io"
 	"math"
 	"strings"
-
-	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
-func tombstoneSize(r Record) int64 { return int64(len(recordJSON("s3fence_tombstone", r))) }
+func tombstoneBody(r Record) []byte { return recordJSON("s3fence_tombstone", r) }
+
+func tombstoneSize(r Record) int64 { return int64(len(tombstoneBody(r))) }
 
 var (
 	smallestTombstone = tombstoneSize(Record{Scope: "s", Number: 1, Sequence: 1})
@@ -25,55 +29,49 @@ func MayBeTombstone(size int64) bool {
 	return (smallestTombstone <= size && size <= largestTombstone) || size < 0
 }
 
-// isTombstone reports whether obj, whose record is r, is a tombstone. A client that keeps the metadata may have overwritten
-// one with real content.
-func isTombstone(r Record, obj Object) bool {
-	return r.State == Deleted && obj.Size == tombstoneSize(r)
+// IsTombstone reports whether the object at key is a tombstone, and has no other content.
+func (g *Guard) IsTombstone(ctx context.Context, key string) (bool, error) {
+	_, found, err := g.headTombstone(ctx, key)
+	return found, err
 }
 
-// RemoveTombstone deletes the object at key if it is a tombstone, and reports whether it did. Workers may write meanwhile.
-//
-// If the tombstone is the scope's own, its record and its position move into the key's item, whatever the floor, unless
-// the item has a later delete. Another scope's tombstone is removed only if it counts as unfenced. It is older than every token,
-// so the item does not record it. A key outside the scope's prefixes is left alone.
-func (s *SharedScope) RemoveTombstone(ctx context.Context, key string) (removed bool, err error) {
-	obj, err := (&call{g: s.g}).head(ctx, key, HeadOptions{})
-	if errors.Is(err, ErrNotFound) {
-		return false, nil
+// headTombstone is [Guard.IsTombstone], and also returns the object.
+func (g *Guard) headTombstone(ctx context.Context, key string) (obj Object, found bool, err error) {
+	obj, err = (&call{g: g}).head(ctx, key, HeadOptions{})
+	switch {
+	case errors.Is(err, ErrNotFound):
+		return obj, false, nil
+	case err != nil:
+		return obj, false, naming("stat", g.store.URL(key), err)
 	}
-	if err != nil {
-		return false, err
-	}
+	found, err = g.isTombstone(ctx, key, obj)
+	return obj, found, err
+}
+
+// isTombstone is the check that precedes every removal of a tombstone. A client that keeps the metadata may have overwritten
+// one with real content, even of the same size. So it reads the body, unless the ETag is the MD5 of a tombstone's.
+func (g *Guard) isTombstone(ctx context.Context, key string, obj Object) (bool, error) {
 	r, damaged := ParseRecord(obj.Metadata[RecordKey])
-	if damaged != nil || !isTombstone(r, obj) {
+	if damaged != nil || r.State != Deleted || obj.Size != tombstoneSize(r) {
 		return false, nil //nolint:nilerr // it is no tombstone
 	}
-
-	// No object or item gets this token. It passes the floor and the write rule, and the ETag, which no other
-	// object can have, confines it to the tombstone.
-	above := partialToken(s.id, s.Name(), workersToken, "")
-	remove := &tombstoneSender{bodilessSender: bodilessSender{do: sendDelete}, record: r, position: obj.Metadata[rules.PositionKey]}
-	_, err = s.g.delete(ctx, above, key, DeleteOptions{Absent: true, IfETag: obj.ETag}, remove)
-	if errors.Is(err, ErrPreconditionFailed) || ReasonOf(err) == ErrScopeMismatch || ReasonOf(err) == ErrIssuerMismatch {
-		return false, nil
+	want := tombstoneBody(r)
+	if normalETag(obj.ETag) == fmt.Sprintf("%x", md5.Sum(want)) {
+		return true, nil
 	}
-	return err == nil, err
-}
 
-// A tombstoneSender deletes a tombstone, and gives the key's item the mark of the tombstone instead of the write's own.
-type tombstoneSender struct {
-	bodilessSender
-	record   Record
-	position string
-}
-
-func (t *tombstoneSender) send(ctx context.Context, w *write, v verdict, seen observation) (PutResult, error) {
-	swap := *v.swap
-	swap.deleted = swap.from.deleted
-	marked, err := ParseRecord(swap.deleted.record)
-	if sameCounter(t.record, w.res.Record) && (err != nil || olderThan(marked, t.record)) {
-		swap.deleted = deleteMark{t.record.String(), t.position}
+	var body []byte
+	err := g.Retry(ctx, func(ctx context.Context) error {
+		_, content, err := g.store.Get(ctx, key, ReadOptions{})
+		if err != nil {
+			return err
+		}
+		defer content.Close()
+		body, err = io.ReadAll(io.LimitReader(content, obj.Size+1))
+		return err
+	})
+	if err != nil && !errors.Is(err, ErrNotFound) {
+		return false, fmt.Errorf("find out whether %s is a tombstone: %w", g.store.URL(key), err)
 	}
-	v.swap = &swap
-	return t.bodilessSender.send(ctx, w, v, seen)
+	return bytes.Equal(body, want), nil
 }

@@ -176,16 +176,17 @@ func (s *ExclusiveScope) gaveBack() bool { return IsLeft(s.Claim()) && s.Date.Af
 
 // checkAlone refuses prefixes that overlap another scope's, or for which that can't be ruled out.
 func (h *holder) checkAlone(ctx context.Context, owns []string, counts overlapFilter) error {
-	return h.checkOverlaps(ctx, owns, counts, true)
+	return h.checkOverlaps(ctx, owns, counts, true, Counted{})
 }
 
 // recheckAlone is [holder.checkAlone] for prefixes that have passed it before. A writer's role needs no access
 // outside the root, so it skips the places there that it can't read.
 func (h *holder) recheckAlone(ctx context.Context, owns []string, counts overlapFilter) error {
-	return h.checkOverlaps(ctx, owns, counts, false)
+	return h.checkOverlaps(ctx, owns, counts, false, Counted{})
 }
 
-func (h *holder) checkOverlaps(ctx context.Context, owns []string, counts overlapFilter, complete bool) error {
+// checkOverlaps ignores the rivals of own, which may be zero. complete is as in [search].
+func (h *holder) checkOverlaps(ctx context.Context, owns []string, counts overlapFilter, complete bool, own Counted) error {
 	if len(owns) == 0 {
 		return nil
 	}
@@ -193,7 +194,7 @@ func (h *holder) checkOverlaps(ctx context.Context, owns []string, counts overla
 		if err != nil {
 			return err
 		}
-		if other.gaveBack() || (other.Number == 0 && !other.inRepair() && counts == claimedOverlap) {
+		if other.gaveBack() || own.hasRival(other) || (other.Number == 0 && !other.inRepair() && counts == claimedOverlap) {
 			continue
 		}
 		ours, theirs := overlap(owns, other.Owns)

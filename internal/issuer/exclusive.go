@@ -81,7 +81,7 @@ type Initialized struct {
 //
 // It converts an unconverted scope, unless its lease is held ([ErrLeaseHeld]). The first owner then
 // waits for the requests of the previous writers: 285 seconds, and on MinIO ten minutes more. If
-// the scope has left tombstones under its prefixes, InitExclusive becomes that first owner, and
+// there are tombstones under its prefixes that an owner may replace, InitExclusive becomes that owner, and
 // removes them.
 //
 // The counter of a new scope is exclusive from the start, so an unfinished scope admits no writer.
@@ -120,7 +120,7 @@ func initExclusive(ctx context.Context, g *engine.Guard, iss ExclusiveIssuer, sc
 		// A prefix that is added later needs a signpost only if the scope was once shared. That
 		// is not recorded, so try to write one, and ignore a denial.
 		if added := fence != nil && !slices.Contains(fence.Owns, p.g.Store().URL(p.prefix)); err == nil && p.hasOwnFence(g.Home()) && (r.Converted || (added && c.Number > 0)) {
-			if err = p.signpost(ctx, g.Home(), scope, c.Issuer, math.MaxInt64); !r.Converted && errors.Is(err, guard.ErrDenied) {
+			if err = p.g.PutSignpost(ctx, engine.Counted{Scope: scope, Issuer: c.Issuer, Number: math.MaxInt64}, g.Home()); !r.Converted && errors.Is(err, guard.ErrDenied) {
 				err = nil
 			}
 		}
@@ -128,36 +128,39 @@ func initExclusive(ctx context.Context, g *engine.Guard, iss ExclusiveIssuer, sc
 	if err != nil {
 		return r, err
 	}
-	// Write the fence first. The counter issues shared tokens until it has a home, and the
-	// fence makes writers refuse those.
-	wanted := engine.ExclusiveOptions{Issuer: c.Issuer, Number: c.Number, Owns: o.Owns, AfterLostFence: o.AfterLostFence}
-	if r.Fence, err = o.guardWithBuckets(g).MakeExclusive(ctx, scope, wanted); err != nil {
+	if r.Fence, err = o.place(ctx, o.guardWithBuckets(g), iss, scope, c, fence == nil); err != nil {
 		return r, err
 	}
+	r.Created = r.Created || (fence == nil && c.Home != "" && c.Number == 0)
+	s := sweep{iss: iss, fence: r.Fence, places: places}
+	r.Tombstones, err = s.run(ctx, cmp.Or(o.Owner, "init"), c.Number > 0)
+	return r, unswept(r.Fence, err)
+}
+
+// place writes the scope's fence under g's root, and records that root in the counter c. isNew says that there was no fence.
+func (o ExclusiveOptions) place(ctx context.Context, g *engine.Guard, iss ExclusiveIssuer, scope string, c Counter, isNew bool) (*engine.ExclusiveScope, error) {
+	// Write the fence first. The counter issues shared tokens until it has a home, and the
+	// fence makes writers refuse those.
+	fence, err := g.MakeExclusive(ctx, scope, engine.ExclusiveOptions{Issuer: c.Issuer, Number: c.Number, Owns: o.Owns, AfterLostFence: o.AfterLostFence})
 	switch {
+	case err != nil:
 	case c.Home == "":
 		_, err = iss.Reconcile(ctx, scope, ReconcileOptions{Home: g.Home()})
-	case fence == nil: // a concurrent call may have moved the counter while it had no fence
+	case isNew: // a concurrent call may have moved the counter while it had no fence
 		var home string
 		if home, err = iss.Home(ctx, scope); err == nil && home != g.Home() {
 			err = createdElsewhere(g, scope, home)
 		}
 	}
-	if err != nil {
-		return r, err
+
+	counted := engine.Counted{Scope: scope, Issuer: c.Issuer, Number: c.Number}
+	switch _, ofURL := scopename.Bucket(scope); {
+	case err != nil && c.Home == "":
+		err = yieldRoot(ctx, g, iss, counted, o.Owns, err)
+	case err == nil && !ofURL && (c.Home == "" || c.Number > 0):
+		err = g.RetireRivals(ctx, counted, g.Home(), o.Owns)
 	}
-	r.Created = r.Created || (fence == nil && c.Home != "" && c.Number == 0)
-	if c.Number > 0 {
-		s := sweep{iss: iss, scope: scope, issuer: c.Issuer, places: places}
-		r.Tombstones, err = s.run(ctx, cmp.Or(o.Owner, "init"))
-		if w, ok := errors.AsType[*guard.WaitError](err); ok {
-			err = w.Err // a WaitError's message would wrongly say that nothing was written
-		}
-		if err != nil {
-			err = fmt.Errorf("scope %s is exclusive now, but tombstones may remain, which other readers see as data; repeat this to remove them: %w", scope, err)
-		}
-	}
-	return r, err
+	return fence, err
 }
 
 // guardWithBuckets returns a Guard like g, which looks for other scopes in every bucket that the caller opens.

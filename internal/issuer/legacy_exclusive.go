@@ -5,38 +5,44 @@ import (
 	"errors"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
-// A sweep removes the tombstones that an exclusive scope has from before its conversion.
+// A sweep removes the tombstones under the prefixes of an exclusive scope: its own from before its conversion, and those that
+// other scopes have left there.
 type sweep struct {
 	iss    LeaseStore
-	scope  string
-	issuer guard.IssuerID
+	fence  *engine.ExclusiveScope
 	places []place
 }
 
 const releaseTimeout = 10 * time.Second
 
-func (s sweep) wrote(r guard.Record) bool { return r.Scope == s.scope && r.Issuer == s.issuer }
-
-// run returns how many tombstones it removed. If it finds none, it takes no token.
-func (s sweep) run(ctx context.Context, owner string) (removed int64, err error) {
+// run returns how many tombstones it removed. If it finds none that it may remove, it takes no token. used says that the scope
+// has issued tokens.
+func (s sweep) run(ctx context.Context, owner string, used bool) (removed int64, err error) {
+	if s.places, err = withTombstones(ctx, s.places, s.fence.Scope, used); err != nil {
+		return 0, err
+	}
 	for _, p := range s.places {
-		for _, err := range tombstone.Keys(ctx, p.g, p.prefix, s.wrote) {
+		for key, err := range tombstone.Keys(ctx, p.g, p.prefix, tombstone.Any) {
 			if err != nil {
 				return 0, err
 			}
-			return s.asOwner(ctx, owner)
+			switch may, err := p.g.MayRemoveTombstone(ctx, s.fence, key); {
+			case err != nil:
+				return 0, err
+			case may:
+				return s.asOwner(ctx, owner)
+			}
 		}
 	}
 	return 0, nil
 }
 
 func (s sweep) asOwner(ctx context.Context, owner string) (removed int64, err error) {
-	lease, err := Acquire(ctx, s.iss, s.scope, LeaseOptions{Owner: owner, Claimed: s.places[0].g.Claimed})
+	lease, err := Acquire(ctx, s.iss, s.fence.Scope, LeaseOptions{Owner: owner, Claimed: s.places[0].g.Claimed})
 	if err != nil {
 		return 0, err
 	}
@@ -52,9 +58,8 @@ func (s sweep) asOwner(ctx context.Context, owner string) (removed int64, err er
 		if _, err := p.g.Claim(ctx, lease.Token(), nil); err != nil {
 			return removed, err
 		}
-		n, err := tombstone.Sweep(ctx, p.g, p.prefix, s.wrote, func(ctx context.Context, key string) (bool, error) {
-			_, err := p.g.Delete(ctx, lease.Token(), key, &engine.DeleteOptions{Absent: true})
-			return err == nil, err
+		n, err := tombstone.Sweep(ctx, p.g, p.prefix, tombstone.Any, func(ctx context.Context, key string) (bool, error) {
+			return p.g.RemoveTombstone(ctx, s.fence, lease.Token(), key)
 		})
 		removed += n
 		if err != nil {

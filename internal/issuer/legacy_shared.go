@@ -56,7 +56,13 @@ func (s *sharedInit) readOldClaims(ctx context.Context, root engine.ScopeState) 
 		}
 		s.carried = max(s.carried, claim.Number)
 	}
-	return nil
+	taken, err := s.g.RivalClaim(ctx, s.counted(), s.Owns)
+	s.carried = max(s.carried, taken)
+	return err
+}
+
+func (s *sharedInit) counted() engine.Counted {
+	return engine.Counted{Scope: s.scope, Issuer: s.counter.Issuer, Number: s.counter.Number}
 }
 
 // putSignposts stops the old tokens in the buckets that have no current fence.
@@ -65,7 +71,7 @@ func (s *sharedInit) putSignposts(ctx context.Context) error {
 		return nil
 	}
 	for _, p := range s.oldFences {
-		if err := p.signpost(ctx, s.g.Home(), s.scope, s.counter.Issuer, s.carried); err != nil {
+		if err := p.g.PutSignpost(ctx, engine.Counted{Scope: s.scope, Issuer: s.counter.Issuer, Number: s.carried}, s.g.Home()); err != nil {
 			return err
 		}
 	}
@@ -90,22 +96,22 @@ func (s *sharedInit) restoreCounter(ctx context.Context, before Counter, cause e
 	return cause
 }
 
-// mayHaveTombstones reports whether the prefixes are listed in search of tombstones. A URL scope has none of its own, so it is
-// spared the listing unless its sample shows an unconverted scope's objects.
-func (s *sharedInit) mayHaveTombstones() bool {
-	_, ofURL := scopename.Bucket(s.scope)
-	return !s.FirstUse && (!ofURL || len(s.result.Others) > 0)
+// sweptPlaces returns the places that are listed in search of tombstones.
+func (s *sharedInit) sweptPlaces(ctx context.Context) ([]place, error) {
+	if s.FirstUse {
+		return nil, nil
+	}
+	return withTombstones(ctx, s.places, s.scope, true)
 }
-
-func anyRecord(guard.Record) bool { return true }
 
 // countTombstones counts the tombstones under the prefixes, for a dry run.
 func (s *sharedInit) countTombstones(ctx context.Context) error {
-	if !s.mayHaveTombstones() {
-		return nil
+	places, err := s.sweptPlaces(ctx)
+	if err != nil {
+		return err
 	}
-	for _, p := range s.places {
-		for _, err := range tombstone.Keys(ctx, p.g, p.prefix, anyRecord) {
+	for _, p := range places {
+		for _, err := range tombstone.Keys(ctx, p.g, p.prefix, tombstone.Any) {
 			if err != nil {
 				return err
 			}
@@ -117,23 +123,21 @@ func (s *sharedInit) countTombstones(ctx context.Context) error {
 
 // removeTombstones removes the tombstones under the prefixes. The first removal waits for the old writers' requests.
 func (s *sharedInit) removeTombstones(ctx context.Context) error {
-	if !s.mayHaveTombstones() {
-		return nil
+	places, err := s.sweptPlaces(ctx)
+	if err != nil {
+		return err
 	}
-	for _, p := range s.places {
+	for _, p := range places {
 		o := p.g.Options()
 		o.AwaitKeys = true
 		joined, err := engine.New(p.g.Store(), &o).JoinWorkers(s.iss, s.result.Fence)
 		if err != nil {
 			return err
 		}
-		n, err := tombstone.Sweep(ctx, p.g, p.prefix, anyRecord, joined.RemoveTombstone)
+		n, err := tombstone.Sweep(ctx, p.g, p.prefix, tombstone.Any, joined.RemoveTombstone)
 		s.result.Tombstones += n
-		if w, ok := errors.AsType[*guard.WaitError](err); ok {
-			err = w.Err // a WaitError's message would wrongly say that nothing was written
-		}
 		if err != nil {
-			return fmt.Errorf("scope %s is shared now, but tombstones may remain, which other readers see as data; repeat this to remove them: %w", s.scope, err)
+			return err
 		}
 	}
 	return nil

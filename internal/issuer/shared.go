@@ -6,7 +6,7 @@ package issuer
 //  1. Everything is checked.
 //  2. The counter is created, or gets the layout of a shared scope, from which older releases take no token.
 //  3. The fence is written, and admits nobody.
-//  4. The counter records the fence's root. From then on, a missing fence is a lost one.
+//  4. The counter records the fence's root. From then on, a missing fence is a lost one, and calls with other roots have lost.
 //  5. The fence gets its floor.
 //  6. Tombstones are removed: see legacy_shared.go.
 
@@ -135,10 +135,18 @@ func (s *sharedInit) run(ctx context.Context) error {
 	}
 	fence, err := s.g.MakeWorkers(ctx, s.scope, s.fenceOptions(false))
 	if err != nil {
-		return s.restoreCounter(ctx, before, err)
+		return s.restoreCounter(ctx, before, s.afterFailure(ctx, err))
 	}
 	s.result.Fence = fence
-	return s.removeTombstones(ctx)
+	return unswept(s.result.Fence, s.removeTombstones(ctx))
+}
+
+// afterFailure is [yieldRoot] for a call that may have lost the choice of the root.
+func (s *sharedInit) afterFailure(ctx context.Context, cause error) error {
+	if s.pointed || s.counter.Home != "" {
+		return cause
+	}
+	return yieldRoot(ctx, s.g, s.iss, s.counted(), s.Owns, cause)
 }
 
 func (s *sharedInit) fenceOptions(dryRun bool) engine.WorkersOptions {
@@ -168,6 +176,7 @@ func (s *sharedInit) read(ctx context.Context) error {
 	state, err := s.g.ScopeState(ctx, home, s.scope)
 	s.existing = state.Exclusive
 	switch {
+	case errors.Is(err, engine.ErrSignpost) && c.Number > 0: // the plan finds out whether another conversion has finished
 	case err != nil:
 		return err
 	case engine.IsLeft(state.Claim):
@@ -324,11 +333,19 @@ func (s *sharedInit) prepareCounter(ctx context.Context) error {
 	return nil
 }
 
-// placeCounter follows the write of the fence. It stops the old tokens in the scope's other buckets, and records the fence's root.
+// placeCounter follows the write of the fence. It stops the old tokens in the scope's other buckets, records the fence's root,
+// and withdraws the fences of the calls that have chosen another.
 func (s *sharedInit) placeCounter(ctx context.Context) error {
-	if err := s.putSignposts(ctx); err != nil || s.pointed || s.counter.Home != "" {
+	if err := s.putSignposts(ctx); err != nil || s.pointed {
 		return err
 	}
-	_, err := s.iss.Reconcile(ctx, s.scope, ReconcileOptions{Shared: true, Home: s.g.Home()})
-	return err
+	if s.counter.Home == "" {
+		if _, err := s.iss.Reconcile(ctx, s.scope, ReconcileOptions{Shared: true, Home: s.g.Home()}); err != nil {
+			return err
+		}
+	}
+	if _, ofURL := scopename.Bucket(s.scope); ofURL || s.FirstUse {
+		return nil
+	}
+	return s.g.RetireRivals(ctx, s.counted(), s.g.Home(), s.Owns)
 }

@@ -27,6 +27,8 @@ type past struct {
 	left bool
 	// last has the highest number of the numbered scopes, nil if there is none.
 	last *engine.Trace
+	// tombstones counts those of their tombstones that were removed.
+	tombstones int64
 }
 
 // higher returns the trace with the higher number. Both may be nil.

@@ -37,14 +37,6 @@ func (s Admin) PlanRepairs(ctx context.Context, o RepairOptions) (repairs []*Rep
 	if err != nil {
 		return nil, err
 	}
-	for _, g := range roots {
-		for scope, err := range g.Scopes(ctx, "scopes") {
-			if err != nil {
-				return nil, err
-			}
-			found.evidenceFor(scope)
-		}
-	}
 	if err := found.scan(ctx, o.Scan, "", ""); err != nil {
 		return nil, err
 	}
@@ -55,6 +47,16 @@ func (s Admin) PlanRepairs(ctx context.Context, o RepairOptions) (repairs []*Rep
 		unlisted = cmp.Or(unlisted, err)
 		if err == nil {
 			found.evidenceFor(scope)
+		}
+	}
+	for _, g := range roots {
+		for scope, err := range g.Scopes(ctx, "scopes") {
+			if err != nil {
+				return nil, err
+			}
+			if found.scopes[scope] == nil && !g.HasSignpost(ctx, scope) {
+				found.evidenceFor(scope)
+			}
 		}
 	}
 	profiles, err := s.profiles(ctx, urls, "")

@@ -156,6 +156,7 @@ func (s *survey) scan(ctx context.Context, urls []string, home, scope string) er
 				s.corrupt++
 			case err != nil:
 				return err
+			case info.Record != nil && string(info.Record.Issuer[:]) == scopename.Signpost: // it is evidence of nothing
 			case info.Record != nil && scope == "" && copied(info.Record.Scope, url):
 				s.evidenceFor(info.Record.Scope).copy = info.URL
 			case info.Record != nil && ((scope == "" && engine.ParentScope(info.Record.Scope) == "") || info.Record.Scope == scope):
@@ -186,7 +187,7 @@ func (e *evidence) note(info engine.Info) {
 		e.homes[root] = r.Issuer
 	case isFence && engine.IsLeft(r):
 		e.ended = append(e.ended, r.Issuer)
-	case !exclusive && string(r.Issuer[:]) != scopename.Signpost:
+	case !exclusive:
 		e.objects.add(r.Issuer, r.Number, info.URL)
 		if !engine.IsOwn(info.Key) && (e.newest.Record == nil || r.Number > e.newest.Record.Number) {
 			e.newest = info

@@ -57,7 +57,8 @@ type ScopeStatus struct {
 	// rest of its state. This does not count as a problem, since several teams may share an issuer.
 	Foreign bool
 
-	inside string // a URL that may be in the scope
+	inside     string // a URL that may be in the scope
+	signposted bool   // the root has only a signpost, and the counter has not led to a fence
 }
 
 // ForWorkers reports whether the scope's fence, or else its counter, shows that it is shared.
@@ -231,6 +232,7 @@ func (in *inspection) rootURL() string {
 func (in *inspection) all(ctx context.Context, yield func(ScopeStatus, error) bool) {
 	seen := make(map[string]bool)
 	shown := make(map[string]bool) // by the URL of the fence
+	signposted := make(map[string]bool)
 	listed := in.root != nil
 	each := func(scopes iter.Seq2[string, error], do inspector) bool {
 		var fresh []string
@@ -248,6 +250,11 @@ func (in *inspection) all(ctx context.Context, yield func(ScopeStatus, error) bo
 			in.newest.note(scope)
 		}
 		for st, err := range in.inOrder(ctx, fresh, do) {
+			if st.signposted { // it is found by its counter, like any scope whose fence is elsewhere
+				signposted[st.Scope] = true
+				delete(seen, st.Scope)
+				continue
+			}
 			in.noteCopies(st.Fence.Exclusive)
 			if in.elsewhere(st.Fence.Exclusive) || (in.newest.superseded(st.Scope) && st.Fence.Exclusive == nil) {
 				continue
@@ -270,6 +277,7 @@ func (in *inspection) all(ctx context.Context, yield func(ScopeStatus, error) bo
 		roots = append(roots, in.root)
 		if !each(in.root.Scopes(ctx, "scopes"), func(ctx context.Context, l located) ScopeStatus {
 			st, _ := in.inspect(ctx, l, false)
+			st.signposted = st.Fence.Issuer == engine.IssuerID{} && in.root.HasSignpost(ctx, l.scope)
 			return st
 		}) {
 			return
@@ -301,7 +309,7 @@ func (in *inspection) all(ctx context.Context, yield func(ScopeStatus, error) bo
 	delete(seen, engine.ProfileScope)
 	wiped := listed && len(seen) == 0
 	for scope, t := range in.traces {
-		seen[scope] = seen[scope] || in.copied[scope] || in.fencedElsewhere(ctx, t)
+		seen[scope] = seen[scope] || signposted[scope] || in.copied[scope] || in.fencedElsewhere(ctx, t)
 	}
 	more := each(func(yield func(string, error) bool) {
 		for _, scope := range slices.Sorted(maps.Keys(in.traces)) {
@@ -543,7 +551,10 @@ func (in *inspection) readFence(ctx context.Context, st *ScopeStatus, home, url 
 		info, _ := g.Stat(ctx, engine.RootKey(h.prefix, "profile.json"))
 		return info.Record
 	}
-	if st.Fence, err = g.ScopeState(ctx, home, st.Scope); err != nil {
+	switch st.Fence, err = g.ScopeState(ctx, home, st.Scope); {
+	case errors.Is(err, engine.ErrSignpost) && in.Scope == "": // it only shows that this root has no fence
+		return nil
+	case err != nil:
 		st.note(err)
 		return nil
 	}

@@ -54,7 +54,7 @@ func Sweep(
 	return removed, nil
 }
 
-// Keys yields the keys of the tombstones under prefix whose fence records satisfy ours.
+// Keys yields the keys of the tombstones under prefix whose fence records satisfy ours. It omits an object that has other content.
 func Keys(ctx context.Context, g *engine.Guard, prefix string, ours func(engine.Record) bool) iter.Seq2[string, error] {
 	// If the listing has no fence records, only objects of a tombstone's size get a HEAD request.
 	listed := func(yield func(engine.Info, error) bool) {
@@ -68,25 +68,32 @@ func Keys(ctx context.Context, g *engine.Guard, prefix string, ours func(engine.
 		}
 	}
 	type seen struct {
-		engine.Info
-		err error
+		key   string
+		found bool
+		err   error
 	}
-	stat := func(ctx context.Context, _ int, info engine.Info) seen {
-		var err error
+	check := func(ctx context.Context, _ int, info engine.Info) (o seen) {
+		o.key = info.Key
 		if info.Metadata == nil {
-			info, err = g.Stat(ctx, info.Key)
+			info, o.err = g.Stat(ctx, o.key)
 		}
-		if errors.Is(err, engine.ErrNotFound) || engine.ReasonOf(err) == engine.ErrCorruptRecord {
-			err = nil
+		outOfRole := !strings.HasPrefix(o.key, prefix) && errors.Is(o.err, engine.ErrDenied) // a role may be limited to the prefix
+		switch {
+		case errors.Is(o.err, engine.ErrNotFound), engine.ReasonOf(o.err) == engine.ErrCorruptRecord, outOfRole:
+			o.err = nil
+		case o.err == nil && Is(info.Record) && ours(*info.Record):
+			o.found, o.err = g.IsTombstone(ctx, o.key)
 		}
-		return seen{info, err}
+		return o
 	}
 	return func(yield func(string, error) bool) {
-		for o, err := range pool.Run(ctx, atOnce, listed, always, stat) {
-			found := Is(o.Record) && ours(*o.Record)
-			if err = errors.Join(err, o.err); (err != nil || found) && !yield(o.Key, err) {
+		for o, err := range pool.Run(ctx, atOnce, listed, always, check) {
+			if err = errors.Join(err, o.err); (err != nil || o.found) && !yield(o.key, err) {
 				return
 			}
 		}
 	}
 }
+
+// Any accepts the record of every tombstone.
+func Any(engine.Record) bool { return true }
