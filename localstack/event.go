@@ -53,6 +53,9 @@ func (l *Local) IssueFor(ctx context.Context, scope, event string) (guard.Token,
 		if err != nil {
 			return err
 		}
+		if err := engine.CheckRecordable(ctx, token); err != nil {
+			return err
+		}
 		if _, err := tx.ExecContext(ctx, "INSERT OR REPLACE INTO events VALUES (?, ?, ?, ?)",
 			scope, []byte(event), token.String(), now.Add(issuer.EventRetention).Unix()); err != nil {
 			return err

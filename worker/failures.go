@@ -45,8 +45,8 @@ func (f *failedWrite) Unwrap() error { return f.error }
 
 // A writeWatch follows the writes of the handler of one event.
 type writeWatch struct {
-	// fifo is set if the event is a message of a FIFO queue.
-	fifo bool
+	// group is nil unless the event is a message of a FIFO queue.
+	group *engine.EventGroup
 
 	mu         sync.Mutex
 	inProgress int
@@ -63,8 +63,8 @@ func writeWatchOf(ctx context.Context) *writeWatch {
 }
 
 // watchWrites calls a handler, and returns an error if it has failed or left a write undone.
-func watchWrites(ctx context.Context, fifo bool, handle func(context.Context) error) error {
-	watch := &writeWatch{fifo: fifo}
+func watchWrites(ctx context.Context, group *engine.EventGroup, handle func(context.Context) error) error {
+	watch := &writeWatch{group: group}
 	if err := handle(context.WithValue(ctx, writeWatchKey{}, watch)); err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ func TestJobFromBeforeARepair(t *testing.T) {
 
 		floor, err := g.Issue(t.Context(), l, "scope")
 		check(t, err)
-		fence, err := g.RepairWorkers(t.Context(), floor, nil, false)
+		fence, err := g.RepairWorkers(t.Context(), floor, engine.WorkersRepair{})
 		check(t, err)
 		time.Sleep(time.Until(fence.Quiet) + time.Second)
 		for _, key := range []string{"absent", "older", "newer"} {

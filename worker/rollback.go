@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -40,16 +39,6 @@ func (j *Job) checkRollback(ctx context.Context, key string, res engine.Result, 
 		err = errors.Join(err, j.forget(ctx))
 	}
 	return err
-}
-
-// forgetAcrossRepair makes the next delivery of a FIFO message take a new token, if the scope was repaired since the
-// message's group got the number first in this batch. A redelivery gives the earlier messages new tokens, which would
-// supersede this one's. The process may not have read the new floor yet, but a repair also leaves a gap in the numbers.
-func (j *Job) forgetAcrossRepair(ctx context.Context, first int64) error {
-	if j.tok.Number()-first < rules.RepairGap {
-		return nil
-	}
-	return j.forget(ctx)
 }
 
 // lastIssued is [engine.WorkerTable.LastIssued] for the worker's counter.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 
 	"github.com/aws/aws-lambda-go/events"
 )
@@ -22,20 +21,13 @@ import (
 // Each message is an event, identified by its message id. A message therefore counts as a new event if
 // the producer sends it again, or if it is redriven from a dead-letter queue.
 func (w *Worker) SQS(handle func(context.Context, *Job, events.SQSMessage) error) BatchHandler[events.SQSEvent, events.SQSEventResponse] {
-	return func(ctx context.Context, e events.SQSEvent) (events.SQSEventResponse, error) {
-		var firsts sync.Map // the number of each group's first token
-		return w.SQSEach(func(ctx context.Context, m events.SQSMessage) error {
-			job, err := w.Begin(ctx, sqsID(m))
-			if err != nil {
-				return err
-			}
-			first, _ := firsts.LoadOrStore(groupOf(m), job.tok.Number())
-			if err := job.forgetAcrossRepair(ctx, first.(int64)); err != nil {
-				return err
-			}
-			return handle(ctx, job, m)
-		})(ctx, e)
-	}
+	return w.SQSEach(func(ctx context.Context, m events.SQSMessage) error {
+		job, err := w.Begin(ctx, sqsID(m))
+		if err != nil {
+			return err
+		}
+		return handle(ctx, job, m)
+	})
 }
 
 // SQSEach is like [Worker.SQS], but for a handler that begins its own jobs. It takes no token.

@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 
 	"github.com/s3fence/s3fence/internal/base/private"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // An sqsBatch is the work on the messages of one invocation.
@@ -88,13 +89,17 @@ func groupOf(m events.SQSMessage) string {
 func (b *sqsBatch) handlePart(ctx context.Context, part []int) {
 	pace := private.Field(b.w).Pace
 	heldBack := make(map[string]bool)
+	fifoGroups := make(map[string]*engine.EventGroup)
 	for nth, i := range part {
 		m := b.messages[i]
 		if heldBack[groupOf(m)] {
 			continue
 		}
+		if isFIFO(m) && fifoGroups[groupOf(m)] == nil {
+			fifoGroups[groupOf(m)] = new(engine.EventGroup)
+		}
 		handle := func(ctx context.Context) error {
-			return watchWrites(ctx, isFIFO(m), func(ctx context.Context) error { return b.handle(ctx, m) })
+			return watchWrites(ctx, fifoGroups[groupOf(m)], func(ctx context.Context) error { return b.handle(ctx, m) })
 		}
 		err := b.w.try(ctx, sqsID(m), func() error {
 			if isFIFO(m) {

@@ -61,11 +61,13 @@ func TestFIFOOrderSurvivesARepair(t *testing.T) {
 			warm, _ := a.used()
 			a.check(a.fifo(warm, nothing, "v1"))
 			a.repairs()
-			a.check(a.fifo(warm, nothing, "v1", "v2", "v3"))
+			if err := a.fifo(warm, nothing, "v1", "v2", "v3"); !errors.Is(err, guard.ErrStale) {
+				a.Fatalf("the batch with a token from before the repair: %v", err)
+			}
 			redeliver(a)
 		})
-		// In the first second, the worker still relies on its read of the fence, so its writes succeed.
-		for pause, want := range map[time.Duration]error{0: nil, time.Minute: guard.ErrLeaseHeld} {
+		// In the first second, the worker still relies on its read of the fence, so its writes would succeed.
+		for _, pause := range []time.Duration{0, time.Minute} {
 			withWorkersAdmin(t, fmt.Sprint("the repair falls between two messages/", name, "/", pause), func(a workersAdmin) {
 				warm, _ := a.used()
 				err := a.fifo(warm, func(id string) {
@@ -74,8 +76,8 @@ func TestFIFOOrderSurvivesARepair(t *testing.T) {
 						time.Sleep(pause)
 					}
 				}, "v1", "v2", "v3")
-				if !errors.Is(err, want) {
-					a.Fatalf("the batch during the repair: %v, want %v", err, want)
+				if !errors.Is(err, guard.ErrStale) {
+					a.Fatalf("the batch during the repair: %v", err)
 				}
 				time.Sleep(workersWait + waitMargin)
 				redeliver(a)

@@ -152,7 +152,7 @@ func TestInterruptedReconcileOfWorkers(t *testing.T) {
 			warm, paused := a.used()
 			floor, err := engine.NewToken(paused.Token().Issuer(), workersName, paused.Token().Number())
 			a.check(err)
-			if _, err = engine.New(&oneWrite{Store: a.store()}, nil).RepairWorkers(a.Context(), floor, []string{workersURL}, false); !errors.Is(err, engine.ErrDenied) {
+			if _, err = engine.New(&oneWrite{Store: a.store()}, nil).RepairWorkers(a.Context(), floor, engine.WorkersRepair{Owns: []string{workersURL}}); !errors.Is(err, engine.ErrDenied) {
 				a.Fatal(err)
 			}
 			time.Sleep(time.Hour)

@@ -20,7 +20,7 @@ func TestPublishBelowTheFloor(t *testing.T) {
 		mustPublish(t, process(), 1, bodies{"a": "1"}, nil)
 
 		paused := []publish.File{{Name: "a", Open: func() (engine.Body, func() error, error) {
-			fence, err := process().RepairWorkers(t.Context(), token(t, 5), nil, false)
+			fence, err := process().RepairWorkers(t.Context(), token(t, 5), engine.WorkersRepair{})
 			if err == nil {
 				time.Sleep(time.Until(fence.Quiet) + time.Second)
 			}

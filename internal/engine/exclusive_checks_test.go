@@ -103,12 +103,12 @@ func TestCheckOfARebuildLooksOnceForOverlaps(t *testing.T) {
 func TestRepairOfALostFenceNeedsItsSigns(t *testing.T) {
 	withoutWorkers(t, func(e *workersFixture) {
 		g := e.guard(&engine.Options{Root: "team"})
-		f, err := g.RepairWorkers(e.Context(), e.oldToken(100), []string{workersURL}, true)
+		f, err := g.RepairWorkers(e.Context(), e.oldToken(100), engine.WorkersRepair{Owns: []string{workersURL}, DryRun: true})
 		e.is(err, nil)
 		e.deeplyEqual([]any{f.Number, f.Date}, []any{int64(0), fakeDate(0)})
 
 		e.denyUnder("put", allSigns)
-		e.is(errorOf(g.RepairWorkers(e.Context(), e.oldToken(100), []string{workersURL}, false)), engine.ErrDenied)
+		e.is(errorOf(g.RepairWorkers(e.Context(), e.oldToken(100), engine.WorkersRepair{Owns: []string{workersURL}})), engine.ErrDenied)
 		e.holds(engine.ScopeFenceKey("team", "many"), noObject)
 	})
 }

@@ -235,7 +235,7 @@ func openElsewhere(context.Context, string) (engine.Store, error) { return elsew
 
 // repairTo raises the floor of the scope of [token] for the bucket of s.
 func repairTo(t *testing.T, s engine.Store, floor int64) error {
-	return errorOf(sharing(s, engine.Options{OpenBucket: openElsewhere}).RepairWorkers(t.Context(), token(t, floor), nil, false))
+	return errorOf(sharing(s, engine.Options{OpenBucket: openElsewhere}).RepairWorkers(t.Context(), token(t, floor), engine.WorkersRepair{}))
 }
 
 // newOwner is [newGuard] for [ownerToken].

@@ -39,7 +39,7 @@ func TestSweepKeepsATombstoneThatItMayNotRemove(t *testing.T) {
 		want    error
 	}{
 		"the scope has got another counter": {func(e *workersFixture) {
-			e.is(errorOf(e.guard(nil).RepairWorkers(e.Context(), e.scopeToken(otherID, "many", 1, ""), nil, false)), nil)
+			e.is(errorOf(e.guard(nil).RepairWorkers(e.Context(), e.scopeToken(otherID, "many", 1, ""), engine.WorkersRepair{})), nil)
 			time.Sleep(time.Hour)
 		}, nil},
 		"no right to read":   {func(e *workersFixture) { e.next("head", denied) }, engine.ErrDenied},

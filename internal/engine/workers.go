@@ -71,15 +71,25 @@ func (g *Guard) MakeWorkers(ctx context.Context, scope string, o WorkersOptions)
 	})
 }
 
+// A WorkersRepair has the options of [Guard.RepairWorkers].
+type WorkersRepair struct {
+	// Owns are as for [Guard.RebuildFence].
+	Owns   []string
+	DryRun bool
+	// RaiseCounter, unless nil, is called once the workers are stopped, and returns a higher floor. A scope that records the
+	// tokens of events needs it: see [EventGroup].
+	RaiseCounter func(context.Context) (floor int64, err error)
+}
+
 // RepairWorkers raises the floor of a shared scope to the number of floor, and rebuilds its fence if that is missing,
 // damaged or restored. The fence is under the Guard's root, and the counter must have reached that number. No worker can write
 // until the fence's Quiet, when the requests of earlier tokens can no longer be applied. If the repair is interrupted, no worker
-// can write until it is repeated. owns are as for [Guard.RebuildFence].
+// can write until it is repeated.
 //
 // A scope that was left is refused with [ErrIssuerRefuses], and one that overlaps another with [ErrScopeMismatch]. A dry run
 // makes only those checks.
-func (g *Guard) RepairWorkers(ctx context.Context, floor Token, owns []string, dryRun bool) (*ExclusiveScope, error) {
-	h, owns, err := g.mayOwn(ctx, g.Home(), floor.Scope(), owns, false)
+func (g *Guard) RepairWorkers(ctx context.Context, floor Token, o WorkersRepair) (*ExclusiveScope, error) {
+	h, owns, err := g.mayOwn(ctx, g.Home(), floor.Scope(), o.Owns, false)
 	if err != nil {
 		return nil, err
 	}
@@ -99,18 +109,24 @@ func (g *Guard) RepairWorkers(ctx context.Context, floor Token, owns []string, d
 		}
 		f.WaitsFor = beforeRebuild
 		// A scope without an owner counts too: its first claim may have passed its check while our fence was missing.
-		if err := h.checkAlone(ctx, f.Owns, intactOverlap); err != nil || dryRun {
+		if err := h.checkAlone(ctx, f.Owns, intactOverlap); err != nil || o.DryRun {
 			return false, err
 		}
 		return true, h.putSigns(ctx, f.Owns)
 	})
-	if err != nil || dryRun {
+	if err != nil || o.DryRun {
 		return f, err
 	}
 	if err := h.checkAlone(ctx, f.Owns, intactOverlap); err != nil { // an overlapping scope may have been created meanwhile
 		return nil, err
 	}
-	return h.settleStop(ctx, f, floor.Number())
+	number := floor.Number()
+	if o.RaiseCounter != nil {
+		if number, err = o.RaiseCounter(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return h.settleStop(ctx, f, number)
 }
 
 // EndWorkers is the first step of [Guard.Leave] for a shared scope whose fence is under home. It also works if that fence is

@@ -58,7 +58,7 @@ func TestRepeatedConversionCarriesAHigherClaim(t *testing.T) {
 		e.deeplyEqual([]any{f.Number, f.Quiet}, []any{int64(6), fakeDate(1000 + workersWait)})
 
 		// A repair has ended the conversion.
-		e.is(errorOf(e.guard(nil).RepairWorkers(e.Context(), e.oldToken(100), nil, false)), nil)
+		e.is(errorOf(e.guard(nil).RepairWorkers(e.Context(), e.oldToken(100), engine.WorkersRepair{})), nil)
 		before := e.store.Body(unconvertedFenceKey)
 		e.is(errorOf(e.convertMany(100, nil)), nil)
 		e.deeplyEqual([]any{e.store.Body(unconvertedFenceKey), strings.Contains(before, "carried")}, []any{before, false})
@@ -98,7 +98,7 @@ func TestConversionNeverRevivesALeftScope(t *testing.T) {
 	withoutWorkers(t, func(e *workersFixture) {
 		e.plantOwnerList("many", math.MaxInt64)
 		e.is(errorOf(e.convertMany(0, nil)), engine.ErrIssuerRefuses)
-		e.is(errorOf(e.guard(nil).RepairWorkers(e.Context(), e.oldToken(100), sharingFolders("out/").Owns, false)), engine.ErrIssuerRefuses)
+		e.is(errorOf(e.guard(nil).RepairWorkers(e.Context(), e.oldToken(100), engine.WorkersRepair{Owns: sharingFolders("out/").Owns})), engine.ErrIssuerRefuses)
 
 		e.store.Remove(unconvertedFenceKey)
 		for carried, want := range map[int64]error{0: engine.ErrFenceLost, 1: engine.ErrIssuerRefuses} {
@@ -109,7 +109,7 @@ func TestConversionNeverRevivesALeftScope(t *testing.T) {
 	withoutWorkers(t, func(e *workersFixture) { // no list of owners shows it
 		plantUnconverted(e.store, e.oldToken(math.MaxInt64))
 		e.is(errorOf(e.convertMany(5, nil)), engine.ErrIssuerRefuses)
-		e.is(errorOf(e.guard(nil).RepairWorkers(e.Context(), e.oldToken(100), sharingFolders("out/").Owns, false)), engine.ErrIssuerRefuses)
+		e.is(errorOf(e.guard(nil).RepairWorkers(e.Context(), e.oldToken(100), engine.WorkersRepair{Owns: sharingFolders("out/").Owns})), engine.ErrIssuerRefuses)
 		e.deeplyEqual(e.store.Puts, 0)
 	})
 }

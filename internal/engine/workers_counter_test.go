@@ -114,7 +114,7 @@ func TestVerificationLastsAMinuteOrUntilARepair(t *testing.T) {
 		e.deeplyEqual([]int{readsAfter(0), readsAfter(time.Minute - 1), readsAfter(1)}, []int{1, 1, 2})
 
 		e.table.Counter.Number = 100
-		e.is(errorOf(e.g.RepairWorkers(e.Context(), e.token(100), nil, false)), nil)
+		e.is(errorOf(e.g.RepairWorkers(e.Context(), e.token(100), engine.WorkersRepair{})), nil)
 		e.deeplyEqual([]int{readsAfter(0), readsAfter(0)}, []int{3, 3})
 	})
 }
@@ -154,7 +154,7 @@ func TestEventIsForgottenOnlyBelowTheFloor(t *testing.T) {
 		for _, event := range []string{"below", "at"} {
 			e.is(errorOf(e.table.IssueFor(e.Context(), "many", event)), nil)
 		}
-		e.is(errorOf(e.guard(nil).RepairWorkers(e.Context(), e.oldToken(100), nil, false)), nil)
+		e.is(errorOf(e.guard(nil).RepairWorkers(e.Context(), e.oldToken(100), engine.WorkersRepair{})), nil)
 		s := e.openShared("many")
 		gets := func(event string, want int64, wantErr error, requests string) {
 			e.Helper()

@@ -296,7 +296,7 @@ func (e *workersFixture) fenceHas(number int64, quiet int) {
 }
 
 func (e *workersFixture) repair(floor int64) error {
-	return errorOf(e.worker(engine.Options{}).RepairWorkers(e.Context(), e.token(floor), []string{workersURL}, false))
+	return errorOf(e.worker(engine.Options{}).RepairWorkers(e.Context(), e.token(floor), engine.WorkersRepair{Owns: []string{workersURL}}))
 }
 
 func (e *workersFixture) end() error {

@@ -108,6 +108,11 @@ const urlEventPrefix = "1 "
 //
 // The error is [ErrUnsupported] if the scope's counter is in a bucket, which records no events.
 func (s *SharedScope) IssueFor(ctx context.Context, event string) (tok Token, forget func(context.Context) error, err error) {
+	return s.IssueInGroup(ctx, event, nil)
+}
+
+// IssueInGroup is [SharedScope.IssueFor] for the next event of a group, which may be nil.
+func (s *SharedScope) IssueInGroup(ctx context.Context, event string, group *EventGroup) (tok Token, forget func(context.Context) error, err error) {
 	events, ok := s.counter.(EventIssuer)
 	switch {
 	case event == "":
@@ -120,26 +125,37 @@ func (s *SharedScope) IssueFor(ctx context.Context, event string) (tok Token, fo
 		event = urlEventPrefix + event
 	}
 
-	f := s.Fence()
-	tok, err = s.g.issuing(ctx, f.Scope, func(ctx context.Context) (Token, error) {
-		if r := s.rollback.Load(); r != nil {
-			return Token{}, r.refusal
-		}
-		recorded, err := events.IssueFor(ctx, f.Scope, event)
-		switch {
-		case err != nil || recorded.Number() >= f.Number:
-			return s.take(f, func() (Token, error) { return recorded, err })
-		case f.Number == f.carried && recorded.Issuer() == f.Issuer:
-			return recorded, nil // its writes are refused
-		}
-		return s.take(f, func() (Token, error) {
-			if err := s.table.ForgetEvent(ctx, recorded, event); err != nil {
-				return Token{}, err
-			}
-			return events.IssueFor(ctx, f.Scope, event)
-		})
+	tok, err = s.g.issuing(ctx, s.Name(), func(ctx context.Context) (Token, error) {
+		return group.issue(ctx, s, func(ctx context.Context) (Token, error) { return s.record(ctx, events, event) })
 	})
 	return tok, func(ctx context.Context) error { return s.table.ForgetEvent(ctx, tok, event) }, err
+}
+
+// record returns the recorded token of an event. It records a new one if there is none, or if that is from before a repair.
+func (s *SharedScope) record(ctx context.Context, events EventIssuer, event string) (Token, error) {
+	f := s.Fence()
+	if r := s.rollback.Load(); r != nil {
+		return Token{}, r.refusal
+	}
+	recorded, err := events.IssueFor(ctx, f.Scope, event)
+	switch {
+	case err != nil || recorded.Number() >= f.Number:
+		return s.take(f, func() (Token, error) { return recorded, err })
+	case !f.repairedSince(recorded):
+		return recorded, nil // its writes are refused
+	}
+	return s.take(f, func() (Token, error) {
+		if err := s.table.ForgetEvent(ctx, recorded, event); err != nil {
+			return Token{}, err
+		}
+		return events.IssueFor(ctx, f.Scope, event)
+	})
+}
+
+// repairedSince reports whether tok is below the floor of a repair, and not just below the claim that a conversion has carried.
+func (s *ExclusiveScope) repairedSince(tok Token) bool {
+	converted := s.Number == s.carried && tok.Issuer() == s.Issuer
+	return tok.Number() < s.Number && !converted
 }
 
 // take checks the token from issue against f, a fence that was read before the token was issued. An issuer refuses a

@@ -134,7 +134,7 @@ func TestTokensOfEvents(t *testing.T) {
 		gets("a", 7)
 
 		e.table.Counter.Number = 100
-		e.is(errorOf(e.guard(nil).RepairWorkers(e.Context(), e.oldToken(100), nil, false)), nil)
+		e.is(errorOf(e.guard(nil).RepairWorkers(e.Context(), e.oldToken(100), engine.WorkersRepair{})), nil)
 		gets("a", 101)
 		gets("a", 101)
 	})

@@ -119,14 +119,14 @@ func TestMakeWorkersRacesItsOwnScope(t *testing.T) {
 
 func TestRepairWorkers(t *testing.T) {
 	withWorkers(t, func(e *workersFixture) {
-		f, err := e.g.RepairWorkers(e.Context(), e.token(100), []string{workersURL}, true)
+		f, err := e.g.RepairWorkers(e.Context(), e.token(100), engine.WorkersRepair{Owns: []string{workersURL}, DryRun: true})
 		e.is(err, nil)
 		e.deeplyEqual(f.Number, int64(1))
 		e.sent("")
 
 		// The wait counts from when the first swap was applied.
 		e.next("change", arrivingAfter(20*time.Second), arrivingAfter(5*time.Second))
-		f, err = e.g.RepairWorkers(e.Context(), e.token(100), []string{workersURL}, false)
+		f, err = e.g.RepairWorkers(e.Context(), e.token(100), engine.WorkersRepair{Owns: []string{workersURL}})
 		e.is(err, nil)
 		e.deeplyEqual([]any{f.Number, f.WaitsFor}, []any{int64(100), "its workers"})
 		e.fenceHas(100, 20+workersWait)
@@ -140,7 +140,7 @@ func TestRepairWorkers(t *testing.T) {
 		// The numbers of another counter can't be compared.
 		other, err := engine.NewToken(engine.IssuerID{2}, workersScope, 5)
 		e.is(err, nil)
-		e.is(errorOf(e.worker(engine.Options{Profile: lockingStore}).RepairWorkers(e.Context(), other, []string{workersURL}, false)), nil)
+		e.is(errorOf(e.worker(engine.Options{Profile: lockingStore}).RepairWorkers(e.Context(), other, engine.WorkersRepair{Owns: []string{workersURL}})), nil)
 		e.fenceHas(5, 25+workersWait+600)
 		e.deeplyEqual(e.storedFence().Issuer, other.Issuer())
 	})
@@ -148,7 +148,7 @@ func TestRepairWorkers(t *testing.T) {
 
 func TestRepairAndEndCheckTheirArguments(t *testing.T) {
 	withWorkers(t, func(e *workersFixture) {
-		e.is(errorOf(e.g.RepairWorkers(e.Context(), e.token(100), []string{"s3://mem/"}, false)), engine.ErrInvalid)
+		e.is(errorOf(e.g.RepairWorkers(e.Context(), e.token(100), engine.WorkersRepair{Owns: []string{"s3://mem/"}})), engine.ErrInvalid)
 		e.is(errorOf(e.g.EndWorkers(e.Context(), memHome, workersScope, jobIssuerID, []string{"out/"})), engine.ErrInvalid)
 		e.next("read", denied, denied)
 		e.is(e.repair(100), engine.ErrDenied)
@@ -197,7 +197,7 @@ func TestRepairIsInterrupted(t *testing.T) {
 func TestRepairRacesAnOverlap(t *testing.T) {
 	withWorkers(t, func(e *workersFixture) {
 		e.plantScope("job", 1, "out/a/")
-		e.is(errorOf(e.g.RepairWorkers(e.Context(), e.token(100), []string{workersURL}, true)), engine.ErrScopeMismatch)
+		e.is(errorOf(e.g.RepairWorkers(e.Context(), e.token(100), engine.WorkersRepair{Owns: []string{workersURL}, DryRun: true})), engine.ErrScopeMismatch)
 		e.is(e.repair(100), engine.ErrScopeMismatch)
 		e.sentOf("change", 0)
 		e.is(e.end(), nil) // leaving resolves an overlap

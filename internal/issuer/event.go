@@ -97,6 +97,9 @@ func (d *DynamoDB) record(ctx context.Context, scope, event string, keep time.Du
 	if err != nil {
 		return guard.Token{}, err
 	}
+	if err := engine.CheckRecordable(ctx, fresh); err != nil {
+		return guard.Token{}, err
+	}
 	// Use if_not_exists instead of a condition: the update is idempotent, and every server
 	// returns the recorded token.
 	out, err := d.client.UpdateItem(ctx, &dynamodb.UpdateItemInput{

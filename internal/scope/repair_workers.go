@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/issuer"
@@ -112,14 +113,13 @@ func (s *survey) planWorkers(ctx context.Context, r *Repair, fence *engine.Exclu
 	return err
 }
 
-// raiseFloor raises the floor to the number of the repaired counter, and rebuilds the fence if necessary. The counter
-// must be raised first: an event that got a token below its floor would keep that token.
+// raiseFloor raises the floor above the number of the repaired counter, and rebuilds the fence if necessary.
 func (r *Repair) raiseFloor(ctx context.Context, dryRun bool) error {
 	floor, err := engine.NewToken(r.Counter.After.Issuer, r.Scope, r.Counter.After.Number)
 	if err != nil {
 		return err
 	}
-	f, err := r.home.RepairWorkers(ctx, floor, r.Owns, dryRun)
+	f, err := r.home.RepairWorkers(ctx, floor, engine.WorkersRepair{Owns: r.Owns, DryRun: dryRun, RaiseCounter: r.skipToFloor})
 	if errors.Is(err, engine.ErrStale) { // a later repair has finished first
 		f, err = r.home.ExclusiveScope(ctx, r.home.Home(), r.Scope)
 	}
@@ -127,4 +127,22 @@ func (r *Repair) raiseFloor(ctx context.Context, dryRun bool) error {
 		r.Quiet = f.Quiet.UTC()
 	}
 	return err
+}
+
+// skipToFloor raises the counter past the numbers that workers have taken until they were stopped, and returns the new floor.
+func (r *Repair) skipToFloor(ctx context.Context) (int64, error) {
+	o := r.options
+	o.DryRun = true
+	current, err := r.site.Issuer.Reconcile(ctx, r.Scope, o)
+	if err != nil {
+		return 0, err
+	}
+	o.DryRun = false
+	o.AtLeast = rules.FloorAbove(current.After.Number + skipped)
+	raised, err := r.site.Issuer.Reconcile(ctx, r.Scope, o)
+	if err != nil {
+		return 0, err
+	}
+	r.Counter.After = raised.After
+	return o.AtLeast, nil
 }

@@ -19,3 +19,6 @@ const LeftNumber = math.MaxInt64
 
 // RepairGap is the least by which a repair raises a counter whose highest number is recorded nowhere.
 const RepairGap = 1_000_000
+
+// FloorAbove returns the lowest number above n that a repair can make the floor of a shared scope.
+func FloorAbove(n int64) int64 { return (n/RepairGap + 1) * RepairGap }

@@ -141,7 +141,7 @@ func (f *fleet) repair(r *rand.Rand) {
 	f.deliver(r)
 	floor, err := f.table.repairCounter()
 	if err == nil {
-		_, err = engine.New(f.mem, f.table.options(engine.Options{Profile: f.profile})).RepairWorkers(f.Context(), floor, nil, false)
+		_, err = engine.New(f.mem, f.table.options(engine.Options{Profile: f.profile})).RepairWorkers(f.Context(), floor, engine.WorkersRepair{})
 	}
 	if err != nil {
 		f.fail("the repair: %v", err)
