@@ -232,28 +232,44 @@ func (p workplace) changedKeys(payload string) (keys []string, err error) {
 	return keys, err
 }
 
-func TestChangesOnEveryRoute(t *testing.T) {
-	p := newWorkplace(t)
-	const key = "in/a+b c%20%.txt"
+// onEveryRoute returns the payloads about key, by their source and route. encoded is the key as in AWS's notifications.
+func onEveryRoute(key, encoded string) map[string]string {
+	payloads := make(map[string]string)
 	for source, event := range map[string]string{
-		"AWS":   notification("aws:s3", "ObjectCreated:Put", "bucket", "in/a%2Bb+c%2520%25.txt"),
-		"MinIO": notification("minio:s3", "s3:ObjectRemoved:Delete", "bucket", "in%2Fa%2Bb+c%2520%25.txt"),
+		"AWS":   notification("aws:s3", "ObjectCreated:Put", "bucket", encoded),
+		"MinIO": notification("minio:s3", "s3:ObjectRemoved:Delete", "bucket", strings.ReplaceAll(encoded, "/", "%2F")),
 		"Ceph":  notification("ceph:s3", "ObjectCreated:Put", "bucket", key),
 		"EventBridge": `{"id": "1", "source": "aws.s3", "detail-type": "Object Deleted", "time": "2030-01-01T00:00:00Z",
 			"detail": {"bucket": {"name": "bucket"}, "object": {"key": "` + key + `"}}}`,
 	} {
-		for route, payload := range map[string]string{
-			"directly":    event,
-			"SQS":         viaQueue(event),
-			"SNS":         `{"Records": [{"EventSource": "aws:sns", "Sns": {"Message": ` + asJSON(event) + `}}]}`,
-			"SNS and SQS": viaQueue(`{"Type": "Notification", "Message": ` + asJSON(event) + `}`),
-		} {
-			if keys, err := p.changedKeys(payload); err != nil || len(keys) != 1 || keys[0] != "bucket/"+key {
-				t.Errorf("%s, %s: %q, %v", source, route, keys, err)
-			}
+		payloads[source+", directly"] = event
+		payloads[source+", SQS"] = viaQueue(event)
+		payloads[source+", SNS"] = `{"Records": [{"EventSource": "aws:sns", "Sns": {"Message": ` + asJSON(event) + `}}]}`
+		payloads[source+", SNS and SQS"] = viaQueue(`{"Type": "Notification", "Message": ` + asJSON(event) + `}`)
+	}
+	return payloads
+}
+
+func TestChangesOnEveryRoute(t *testing.T) {
+	p := newWorkplace(t)
+	const key = "in/a+b c%20%.txt"
+	for route, payload := range onEveryRoute(key, "in/a%2Bb+c%2520%25.txt") {
+		if keys, err := p.changedKeys(payload); err != nil || len(keys) != 1 || keys[0] != "bucket/"+key {
+			t.Errorf("%s: %q, %v", route, keys, err)
 		}
 	}
 	p.holds("out/k", key)
+}
+
+func TestChangesOutsideTheInputsAndTheScope(t *testing.T) {
+	p := newWorkplace(t)
+	for _, key := range []string{"inner/a", "outer/a", "in"} {
+		for route, payload := range onEveryRoute(key, key) {
+			if keys, err := p.changedKeys(payload); !errors.Is(err, guard.ErrInvalid) || keys != nil || !strings.Contains(err.Error(), "prefix filter") {
+				t.Errorf("%s, %s: %q, %v", key, route, keys, err)
+			}
+		}
+	}
 }
 
 func TestChangesThatAreSkippedOrRefused(t *testing.T) {
@@ -264,14 +280,16 @@ func TestChangesThatAreSkippedOrRefused(t *testing.T) {
 		notification("minio:s3", "s3:ObjectAccessed:Get", "bucket", "in/a"),
 		notification("aws:s3", "ObjectCreated:Put", "bucket", "in/a/"),
 		notification("aws:s3", "ObjectCreated:Put", "bucket", "in/.s3fence/a"),
-		notification("aws:s3", "ObjectCreated:Put", "bucket", "inner/a"),
+		notification("aws:s3", "ObjectCreated:Put", "bucket", "other/"),
+		notification("aws:s3", "ObjectCreated:Put", "bucket", ".s3fence/a"),
+		notification("aws:s3", "ObjectCreated:Put", "bucket", "out/a"),
 	} {
 		if keys, err := p.changedKeys(payload); err != nil || keys != nil {
 			t.Errorf("%s: %q, %v", payload, keys, err)
 		}
 	}
-	if warnings := strings.Count(p.log.String(), "level=WARN"); warnings != 1 {
-		t.Errorf("%d warnings:\n%s", warnings, p.log)
+	if p.log.Len() > 0 {
+		t.Errorf("the skipped events were logged:\n%s", p.log)
 	}
 	for payload, text := range map[string]string{
 		notification("aws:s3", "ObjectCreated:Put", "other", "in/a"):                                                          "s3://other/in/a",
@@ -284,9 +302,9 @@ func TestChangesThatAreSkippedOrRefused(t *testing.T) {
 		_, err := p.changedKeys(payload)
 		p.fails(err, guard.ErrInvalid, text)
 	}
-	for encoded, fix := range map[string]string{"day%3D1/": "s3://bucket/day=1/", "my+files/": "s3://bucket/my files/"} {
+	for encoded, keyURL := range map[string]string{"day%3D1/": "s3://bucket/day=1/a", "my+files/": "s3://bucket/my files/a"} {
 		_, err := p.process().S3Changes("s3://bucket/"+encoded, nil).Invoke(t.Context(), []byte(notification("aws:s3", "ObjectCreated:Put", "bucket", encoded+"a")))
-		p.fails(err, guard.ErrInvalid, fix)
+		p.fails(err, guard.ErrInvalid, keyURL)
 	}
 	for url, text := range map[string]string{"s3://bucket": "overlap", "s3://bucket/out": "overlap", outputs + "in/": "overlap", inputs + "*.png": "wildcards", inputs + "\r": "invisible", "in/": "inputs"} {
 		_, err := p.process().S3Changes(url, nil).Invoke(t.Context(), []byte("{}"))

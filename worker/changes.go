@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/url"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -35,8 +35,9 @@ import (
 // inputs, since a missing one is otherwise a 403.
 //
 // The handler accepts a notification directly or from SNS, or an EventBridge event, and each of these through SQS. It
-// treats a queue's batch as [Worker.SQS] does. Any other payload fails, and so does an event of another bucket. It skips
-// test events, reads, folder markers, s3fence's own objects, and keys that are not under inputs. Don't URL-encode inputs.
+// treats a queue's batch as [Worker.SQS] does. It skips test events, reads, folder markers, s3fence's own objects, and the
+// keys of the worker's scope. Any other payload fails, and so does an event about another bucket or any other key that is not
+// under inputs. So give the trigger a prefix filter. Don't URL-encode inputs.
 //
 // inputs must not overlap any prefix of the worker's scope. Otherwise every event fails with [guard.ErrInvalid].
 func (w *Worker) S3Changes(
@@ -78,7 +79,7 @@ type changeHandler struct {
 	handle         func(context.Context, *Job, string, string) error
 }
 
-// newChanges refuses a prefix that no key would match, since every event would be skipped.
+// newChanges refuses a prefix that no key would match, since no event could be handled.
 func (w *Worker) newChanges(inputs string, handle func(context.Context, *Job, string, string) error) (changeHandler, error) {
 	rest, isURL := strings.CutPrefix(withSlash(inputs), "s3://")
 	c := changeHandler{w: w, handle: handle}
@@ -143,26 +144,37 @@ func (c changeHandler) handleOne(ctx context.Context, change trigger.Change) err
 	keyURL := "s3://" + change.Bucket + "/" + change.Key
 	switch {
 	case change.Bucket != c.bucket:
-		return fmt.Errorf("%w: the event is about %s, but the handler's inputs are %s: correct that URL, or the trigger", guard.ErrInvalid, keyURL, c.url())
+		return c.notAnInput(keyURL)
 	case strings.HasSuffix(change.Key, "/"), engine.IsOwn(change.Key):
 		return nil
 	case !strings.HasPrefix(change.Key, c.prefix):
-		return c.skip(ctx, change.Key, keyURL)
+		return w.showURL(c.checkIsOutput(ctx, keyURL))
 	}
 	begin := func() (*Job, error) { return c.begin(ctx) }
 	return w.run(ctx, keyURL, begin, func(ctx context.Context, j *Job) error { return c.handle(ctx, j, change.Bucket, change.Key) })
 }
 
-// skip ends the event of a key outside the inputs. It fails if the inputs seem to be copied from a trigger's filter,
-// which is URL-encoded, because every event would then be lost.
-func (c changeHandler) skip(ctx context.Context, key, keyURL string) error {
-	if decoded, err := url.QueryUnescape(c.prefix); err == nil && strings.HasPrefix(key, decoded) {
-		return fmt.Errorf("%w: the event is about %s, but the handler's inputs %s are URL-encoded: write them as s3://%s/%s",
-			guard.ErrInvalid, keyURL, c.url(), c.bucket, decoded)
+// checkIsOutput fails the event of a key outside the inputs, unless the worker's scope owns that key. Otherwise a mistake in
+// the inputs would acknowledge every event.
+func (c changeHandler) checkIsOutput(ctx context.Context, keyURL string) error {
+	s, err := c.w.open(ctx)
+	if err != nil {
+		return err
 	}
-	if c.w.warnedOfOtherKeys.CompareAndSwap(false, true) {
-		c.w.log.WarnContext(ctx, "events about keys outside the inputs are skipped: correct the URL of the inputs, or else give the trigger a prefix filter",
-			"url", keyURL, "inputs", c.url())
+	owns := func(f *engine.ExclusiveScope) bool {
+		return slices.ContainsFunc(f.Owns, func(prefix string) bool { return strings.HasPrefix(keyURL, prefix) })
 	}
-	return nil
+	f := s.Fence()
+	if !owns(f) { // the scope may have got another prefix since
+		f, err = c.w.g.ExclusiveScope(ctx, f.Home(), f.Scope)
+	}
+	if err != nil || owns(f) {
+		return err
+	}
+	return c.notAnInput(keyURL)
+}
+
+func (c changeHandler) notAnInput(keyURL string) error {
+	return fmt.Errorf("%w: the event is about %s, but the handler's inputs are %s: correct that URL, without URL-encoding, "+
+		"or limit the trigger to it with a prefix filter", guard.ErrInvalid, keyURL, c.url())
 }

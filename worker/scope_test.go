@@ -118,6 +118,8 @@ func TestChangesInEveryScope(t *testing.T) {
 	sharedScopes(t, func(s sharedScope) {
 		check(s.T, s.change("s3://bucket/in", "in/a"))
 		check(s.T, s.change("s3://bucket/outer/", "outer/b"))
+		check(s.T, s.change("s3://bucket/in", "out/skipped"))
+		failsWith(s.T, s.change("s3://bucket/upload/", "uploads/a"), engine.ErrInvalid, "prefix filter")
 
 		overlapping := map[string]string{"s3://bucket": "in/c", "s3://bucket/out/in/": "out/in/c"}
 		if s.scope == "uploads" {

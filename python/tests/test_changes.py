@@ -46,15 +46,14 @@ def test_each_delivery_has_a_new_token(url_worker):
 def test_skipped_events(url_worker, caplog):
     handle = mock.Mock()
     handler = url_worker.s3_changes(IN)(handle)
-    others = [notification(key) for key in ("in/folder/", ".s3fence/own", "out/a", "inner/a")]
+    others = [notification(key) for key in ("in/folder/", ".s3fence/own", "out/a", "other/folder/")]
     for event in [*others, on_bus("out/a"), notification("in/a", name="s3:ObjectAccessed:Get"), S3_TEST]:
         assert handler(event, None) is handler(from_sns(event), None) is None
         assert not failed(handler(queued(event), None))
     for warm_up in [None, {}, "", {"Records": []}]:
         handler(warm_up, None)
     handle.assert_not_called()
-    assert [record.levelname for record in caplog.records] == ["WARNING"]
-    assert "prefix filter" in caplog.text
+    assert not caplog.records
 
 
 @pytest.mark.parametrize(
@@ -62,6 +61,8 @@ def test_skipped_events(url_worker, caplog):
     [
         (notification("in/a", bucket="other"), "about s3://other/in/a, but the handler's inputs are s3://bucket/in/"),
         (on_bus("in/a", bucket="other"), "about s3://other/in/a"),
+        (notification("inner/a"), "about s3://bucket/inner/a, but the handler's inputs are s3://bucket/in/"),
+        (on_bus("uploads/a"), "prefix filter"),
         (scheduled(), "neither an S3 notification"),
         (batch("text"), "neither an S3 notification"),
         ({"Records": [{"eventSource": "aws:kinesis"}]}, "neither an S3 notification"),
@@ -166,6 +167,9 @@ def test_named_scope_with_two_prefixes(worker):
         job.delete("more/k")
 
     worker.s3_changes(IN)(handle)(notification("in/a"), None)
+    worker.s3_changes(IN)(handle)(uploads("out/k", "more/k"), None)
+    with pytest.raises(s3fence.Error, match="prefix filter"):
+        worker.s3_changes(IN)(handle)(notification("other/k"), None)
     with pytest.raises(s3fence.Error, match="overlap the outputs s3://bucket/more/"):
         worker.s3_changes("s3://bucket/more/in/")(handle)(notification("more/in/a"), None)
     assert read("out/k") == "in/a"
