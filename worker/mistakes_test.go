@@ -9,6 +9,7 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/worker"
 )
@@ -116,5 +117,24 @@ func TestOvertakenWriteSaysToReturnItsError(t *testing.T) {
 		}, numbered(2)...)
 		failsWith(c.T, first, engine.ErrStale, "the handler must return this error")
 		c.holds("out", "2")
+	})
+}
+
+func TestMistakesOfAJobWithoutAnEvent(t *testing.T) {
+	w, _, _ := open(t)
+	_ = w.Do(t.Context(), func(ctx context.Context, j *worker.Job) error { // it fails, since it ignores the errors
+		put(t, j, "k", "text", nil, engine.Created)
+		_, appended := j.Publish(ctx, "set", nil, &publish.Options{Append: true})
+		for _, err := range []error{putError(t, j, "k", nil), putError(t, j, "other", &guard.PutOptions{WriteID: guard.WriteID{1}}), appended} {
+			failsWith(t, err, guard.ErrInvalid, "")
+			text := err.Error()
+			if advice, ok := errors.AsType[engine.GoAdvice](err); ok {
+				text += advice[0].Python
+			}
+			if strings.Contains(text, "event") || strings.Contains(text, "record") {
+				t.Errorf("the error is about an event: %s", text)
+			}
+		}
+		return nil
 	})
 }

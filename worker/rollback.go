@@ -22,7 +22,7 @@ func (j *Job) checkRollback(ctx context.Context, key string, res engine.Result, 
 	held := *r.Held
 	last, err := j.w.lastIssued(ctx, held)
 	if err != nil {
-		return fmt.Errorf("check whether a newer event has written %s: %w", res.URL, err)
+		return fmt.Errorf("check whether a newer job has written %s: %w", res.URL, err)
 	}
 	switch {
 	case held.Number > last:
@@ -30,7 +30,7 @@ func (j *Job) checkRollback(ctx context.Context, key string, res engine.Result, 
 	case held.Number == r.Offered.Number && !j.isOwnWriteID(key, held.WriteID):
 		err = &guard.Refusal{
 			Reason: guard.ErrReplayed, Key: key, URL: res.URL, Offered: r.Offered, Held: r.Held,
-			Detail: "that write is not this event's, so the counter may have been rolled back; let the event be retried",
+			Detail: "that write is not this job's, so the counter may have been rolled back; a retry takes a new token",
 		}
 	default:
 		return nil

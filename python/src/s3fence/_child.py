@@ -182,7 +182,7 @@ class _Process:
         how = "was stopped by an exception or the deadline" if self._killed else f"has died with status {code}"
         return {
             "reason": DIED,
-            "error": f"the s3fence process {how}, and a write in progress may still be applied: retry the event",
+            "error": f"the s3fence process {how}, and a write in progress may still be applied: retry the job",
         }
 
     def _send_requests(self, stdin: IO[bytes]) -> None:

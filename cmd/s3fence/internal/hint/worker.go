@@ -60,7 +60,7 @@ func (cmd Command) workerHint(c engine.Cure) string {
 	case engine.CureProve:
 		return cmd.render(wordsOf(c), cmd.retestCommand(c))
 	case engine.CureRunAgain:
-		return "let the event be retried, which is safe even if the write was applied"
+		return "retry the job, which is safe even if the write was applied"
 	case proveHere, engine.CureOtherStore, engine.CureAudit, engine.CureMakeTable, engine.CureRebuildFence, scope.CureRebuildOther,
 		engine.CureReconcile, engine.CureReconcileGone:
 		return cmd.Hint(c)
