@@ -149,7 +149,7 @@ func TestStalledBatchAcrossARepair(t *testing.T) {
 		_ = f.deliver(f.process(), "12", func() { // it may fail, since its events are done
 			f.repair()
 			if err := f.deliver(warm, "12", nil); err != nil {
-				failsWith(f.T, err, engine.ErrStale, "a retry takes new ones")
+				failsWith(f.T, err, engine.ErrStale, "a retry takes a new one")
 				check(f.T, f.deliver(warm, "12", nil))
 			}
 			check(f.T, f.deliver(warm, "3", nil))

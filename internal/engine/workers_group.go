@@ -58,47 +58,36 @@ func (g *EventGroup) note(tok Token) {
 func (s *SharedScope) recordAfter(ctx context.Context, earlier Token, record func(context.Context) (Token, error)) (Token, error) {
 	checked := earlier
 	for {
-		tok, err := record(context.WithValue(ctx, recordBelowKey{}, rules.FloorAbove(checked.Number())))
+		tok, err := record(WithRecordLimit(ctx, rules.FloorAbove(checked.Number())))
 		if !errors.Is(err, errMayFollowRepair) {
 			return tok, err
 		}
 		if checked, err = s.issue(ctx); err != nil {
 			return Token{}, err
 		}
-		if err := s.checkNotRepairedSince(ctx, earlier); err != nil {
+		f, err := s.holder.read(ctx)
+		if err != nil {
 			return Token{}, err
 		}
-	}
-}
-
-// checkNotRepairedSince reads the fence, and returns a refusal if a repair has fenced out earlier, or is about to.
-func (s *SharedScope) checkNotRepairedSince(ctx context.Context, earlier Token) error {
-	f, err := s.holder.read(ctx)
-	switch {
-	case err != nil:
-		return err
-	case IsLeft(f.Claim()):
-		return CheckLeft(f.Claim())
-	case f.Number == 0:
-		return f.Unfinished()
-	case f.repairedSince(earlier):
-		return &Refusal{
-			Reason: ErrStale, URL: f.title(),
-			Detail: "an earlier message of this FIFO group has a token from before a repair of the scope; a retry takes new ones",
+		if f.Number == 0 || f.repairedSince(earlier) {
+			return Token{}, f.refuseWorker(recordOf(earlier), f.title())
 		}
 	}
-	return nil
 }
 
-// recordBelowKey is the context key of the number from which on a token must not be recorded. The context passes it through
-// the program's wrappers of the issuer.
-type recordBelowKey struct{}
+type recordLimitKey struct{}
+
+// WithRecordLimit returns a context in which an [EventIssuer] records only numbers below limit. A context also passes through
+// a program's wrapper of the issuer.
+func WithRecordLimit(ctx context.Context, limit int64) context.Context {
+	return context.WithValue(ctx, recordLimitKey{}, limit)
+}
 
 var errMayFollowRepair = errors.New("a repair may lie between this event's token and that of an earlier event")
 
 // CheckRecordable returns an error if an [EventIssuer] must not record tok for the event of ctx. See [EventGroup].
 func CheckRecordable(ctx context.Context, tok Token) error {
-	if limit, ok := ctx.Value(recordBelowKey{}).(int64); ok && tok.Number() >= limit {
+	if limit, ok := ctx.Value(recordLimitKey{}).(int64); ok && tok.Number() >= limit {
 		return errMayFollowRepair
 	}
 	return nil

@@ -23,6 +23,7 @@ func RunEvents(t *testing.T, h Harness) {
 	t.Run("same token", h.eventSameToken)
 	t.Run("ids are independent", h.eventIDsApart)
 	t.Run("no counter", h.eventNoCounter)
+	t.Run("limit", h.eventLimit)
 	t.Run("bad calls", h.eventBadCalls)
 	t.Run("at once", h.eventsAtOnce)
 	t.Run("counter recreated", h.eventCounterRecreated)
@@ -101,6 +102,21 @@ func (h Harness) eventIDsApart(t *testing.T) {
 				t.Errorf("%q again has %s, and had %s", id, again, tok)
 			}
 		}
+	}
+}
+
+// eventLimit: a token that reaches the context's limit is not recorded.
+func (h Harness) eventLimit(t *testing.T) {
+	iss := h.events(t)
+	scope := h.scope(t, iss)
+	next := issue(t, iss, scope).Number() + 1
+	if tok, err := iss.IssueFor(engine.WithRecordLimit(t.Context(), next), scope, "A"); err == nil || !tok.IsZero() {
+		t.Errorf("at the limit: %s, %v", tok, err)
+	}
+	later := issue(t, iss, scope)
+	tok, err := iss.IssueFor(engine.WithRecordLimit(t.Context(), later.Number()+2), scope, "A")
+	if err != nil || tok.Number() <= later.Number() {
+		t.Errorf("below the limit: %s, %v, after %s", tok, err, later)
 	}
 }
 
