@@ -3,6 +3,7 @@ package s3store_test
 import (
 	"errors"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
@@ -32,7 +33,12 @@ func TestNewGuardRefusesAnUntestedStore(t *testing.T) {
 			if !errors.Is(put, engine.ErrStoreUnsafe) || !errors.Is(claim, engine.ErrStoreUnsafe) {
 				t.Errorf("%s: Put: %v; Claim: %v", name, put, claim)
 			}
-			contains(t, put, "run init")
+			command := "s3fence doctor --save "
+			if c.Root != "" {
+				command += "--root " + c.URL(c.Root) + " "
+			}
+			contains(t, put, command+strings.TrimSuffix(c.URL(""), "/")+";")
+			contains(t, put, "fencetest.Bucket(t, client)")
 		}
 	})
 }

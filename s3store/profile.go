@@ -14,6 +14,7 @@ import (
 	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/address"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/internal/storetest/storecheck"
 )
@@ -38,11 +39,23 @@ func withStoreTestCure(err error) error {
 	case errors.Is(r, engine.ErrOtherEndpoint):
 		cured.Detail += "; use the profile's endpoint, or test the store under this name too if it is not a replica"
 	case errors.Is(r, engine.ErrUnproven):
-		cured.Detail += "; to test the store, run init with the bucket's URL and this program's root"
+		cured.Detail += "; to test the store, run this with the program's endpoint: " + storeTestCommand(r) +
+			"; if it is a mock server such as moto, which fails that test, create the test's bucket with fencetest.Bucket(t, client)"
 	default:
 		return err
 	}
 	return &cured
+}
+
+// storeTestCommand returns the command that saves the profile which r is missing.
+func storeTestCommand(r *engine.Refusal) string {
+	command := "s3fence doctor --save "
+	for _, c := range r.Cures {
+		if c.Kind == engine.CureProve && c.Root != "" {
+			command += "--root " + s3text.ShellWord(c.Root) + " "
+		}
+	}
+	return command + s3text.ShellWord(r.URL)
 }
 
 // Profile returns the source of the bucket's profile, which describes how the store at the

@@ -90,7 +90,11 @@ func (s Site) unlessDenied(checked, stored engine.ProfileSource) engine.ProfileS
 func (s Site) sharedSource(p place, store front.Adapter) engine.ProfileSource {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.sources[p.key()] == nil {
+	switch {
+	case s.sources[p.key()] != nil:
+	case s.ExplainProfiles:
+		s.sources[p.key()] = store.Profile(p.rootStore, p.root, s.Options.Logger)
+	default:
 		s.sources[p.key()] = store.ProfileFor(engine.Options{RootStore: p.rootStore, Root: p.root, Logger: s.Options.Logger})
 	}
 	return s.sources[p.key()]
