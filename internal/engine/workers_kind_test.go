@@ -28,7 +28,9 @@ func TestExclusiveScopeCannotGetWorkers(t *testing.T) {
 	withoutWorkers(t, func(e *workersFixture) {
 		e.plantScope("many", 3, "out/")
 		owns := sharingFolders("out/").Owns
-		repair := func() error { return errorOf(e.guard(nil).RepairWorkers(e.Context(), e.oldToken(100), engine.WorkersRepair{Owns: owns})) }
+		repair := func() error {
+			return errorOf(e.guard(nil).RepairWorkers(e.Context(), e.oldToken(100), engine.WorkersRepair{Owns: owns}))
+		}
 		end := func() error { return errorOf(e.guard(nil).EndWorkers(e.Context(), memHome, "many", jobIssuerID, owns)) }
 		for _, err := range []error{errorOf(e.convertMany(0, nil)), repair(), end()} {
 			e.refusedWhole(err, engine.Refusal{Reason: engine.ErrScopeMismatch, URL: workersURL, Detail: "it is a job's scope"})
