@@ -30,7 +30,8 @@ func randomGitignore(seed uint64) (lines []string, tree fstest.MapFS) {
 			line += pick("a", "b", "data", "*", "**", "d*", "?", "[ab]", "[^/]*", `a\/b`) + "/"
 		}
 		line += pick("a", "b", "data", ".env", "*", "**", "*.json", "x.*", "d*", "?", "??", "a?", "d**n", "[a-c0-9]", "[!a]", "[^a]",
-			"[[:digit:]]", "[", "[]a]", "{a,b}", `\#c`, `\!c`, `c\ `, `c\`, "c #d", `"c"`, "ß", "Icon\r\r", "Icon[\r]", `c\  `, "d*.json", "[!/]*.log", "[/c]", `data\/c`, "[id]", `\[id\]`)
+			"[[:digit:]]", "[", "[]a]", "{a,b}", `\#c`, `\!c`, `c\ `, `c\`, "c #d", `"c"`, "ß", "Icon\r\r", "Icon[\r]", `c\  `, "d*.json", "[!/]*.log", "[/c]", `data\/c`, "[id]", `\[id\]`,
+			"[/-9]", "[!/-9]", "[+-/]", `[+-\/]`, "x[+-/]*", "[/-/]", "[c-/]", "[c-a]", "[--/-c]", "[]-/]", "[0-[:digit:]]", "[[:digit:]-/]")
 		lines = append(lines, line+pick("", "", "", "", "/", "/", " ", "\t", "\r"))
 	}
 	tree = fstest.MapFS{}
@@ -129,6 +130,26 @@ func TestGitignoreAgreesWithGit(t *testing.T) {
 			byGit := ignored[fmt.Sprintf("%d/%s", seed, name)]
 			if sent[name] == byGit || rules.Take(name) == byGit {
 				t.Errorf("seed %d: %q differs from git for %q; git ignores it: %t", seed, text, name, byGit)
+			}
+		}
+	}
+}
+
+// A range in a class may start or end at a slash, which itself never matches.
+func TestGitignoreRanges(t *testing.T) {
+	const all = "+-.019:]az"
+	for class, want := range map[string]string{
+		"[/-9]": "019", "[+-/]": "+-.", `[\/-9]`: "019", `[+-\/]`: "+-.", "[!/-9]": "+-.:]az", "[^+-/]": "019:]az", "[/-/]": "", "[.-0]": ".0",
+		"[/-]": "-", "[-/]": "-", "[--/]": "-.", "[+-/-9]": "+-.9", "[/-+]": "", "[a-/]": "a", "[z-a]": "z", "[]-/]": "]", "[[:digit:]-/]": "-019",
+		`[+\-/]`: "+-",
+	} {
+		rules, err := ReadExcludes(strings.NewReader("k"+class+"\n"), ".gitignore")
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, c := range all {
+			if rules.Take("k"+string(c)) == strings.ContainsRune(want, c) {
+				t.Errorf("%s must match %q, but differs for %c", class, want, c)
 			}
 		}
 	}
