@@ -231,16 +231,15 @@ func TestClosed(t *testing.T) {
 	}
 }
 
-// Earlier releases prepare statements for the table of their remembered ETags, and may have filled it.
+// Earlier releases have one more table, for remembered ETags, and may have filled it.
 func TestFileOfEarlierReleases(t *testing.T) {
-	for name, f := range map[string]*File{"new": open(t, path(t)), "old": firstFile(t, "finished")} {
-		change(t, f, "INSERT OR REPLACE INTO memory VALUES (1, x'6b', 'record', 'etag', x'00')")
-		must(t, f.Close())
-		f = open(t, f.path)
-		must(t, remember(f, "k"))
-		if !recalls(t, f, "k") {
-			t.Errorf("the %s file has lost its entry", name)
-		}
+	f := firstFile(t, "finished")
+	change(t, f, "INSERT OR REPLACE INTO memory VALUES (1, x'6b', 'record', 'etag', x'00')")
+	must(t, f.Close())
+	f = open(t, f.path)
+	must(t, remember(f, "k"))
+	if !recalls(t, f, "k") {
+		t.Error("the file has lost its entry")
 	}
 }
 
