@@ -184,8 +184,8 @@ func (p *probe) signedWay(ctx context.Context, way limitedWay, clock string) (fi
 	return finding{}, nil
 }
 
-// limitETagForms checks that the ETag of a body can be computed in advance. The profile's time_limited also vouches
-// for the ETag of an upload with one part, on which 0.18.0 relies.
+// limitETagForms checks that the ETag of a body can be computed in advance, as a worker does for a PUT. A writer of 0.18.0
+// also predicts the ETag of an upload with one part, and only the failure of this check stops it where that is wrong.
 func (p *probe) limitETagForms(ctx context.Context) (finding, error) {
 	sum := md5.Sum(p.content("forms").body)
 	ofOne := md5.Sum(sum[:])

@@ -92,7 +92,7 @@ func (p *probe) writeProperties() []property {
 			wanted: "known: unique or repeatable", check: p.etagKind("")},
 		{name: "etag-kind-aes256", why: "the same, under SSE-S3",
 			wanted: "known: unique or repeatable", assumed: true, check: p.etagKind("AES256")},
-		// Without this finding, 0.18.0 would assume of a shared profile that SSE-KMS makes ETags unique.
+		// If ETags repeat under SSE-KMS, only this finding stops a writer of 0.18.0, which assumes that they don't.
 		{name: "etag-kind-aws-kms", why: "the same, under SSE-KMS",
 			wanted: "unique", assumed: true, check: p.etagKind("aws:kms")},
 		{name: "etag-quotes", why: "clients that add or drop the quotes",
