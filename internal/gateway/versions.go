@@ -88,6 +88,8 @@ func (g *Gateway) listVersions(w *writer, req *request) error {
 			*e = xmlEntry{}
 		case e.XMLName.Local == "KeyMarker" && encoding == "url": // the store may have been sent another tag
 			e.Inner = urlEncode(marker)
+		case e.XMLName.Local == "CommonPrefixes" && req.backend.Guard != nil && g.leadsToOwn(req, v.Key):
+			checks.Go(g.recovering(ctx, func() error { return e.clearIfOnlyOwn(ctx, req.backend.Guard.Store(), v.Key) }))
 		case e.XMLName.Local == "Version" && g.mayBeTombstone(req, v.Key, v.Size):
 			if req.backend.Guard == nil {
 				return errNoGuard
