@@ -42,7 +42,7 @@ func (req *request) forwarded(ctx context.Context, method string, body []byte) (
 		switch {
 		case name != "uploadId" && name != "annotationName" && slices.Contains(req.op.sub, name):
 			query.Set(name, "") // for some values, MinIO would serve a plain GET, PUT or DELETE
-		case name != "x-id" && !strings.HasPrefix(strings.ToLower(name), "x-amz-"):
+		case !isAmz(name):
 			query[name] = values
 		}
 	}

@@ -31,6 +31,8 @@ func TestWhatTheStoreIsAsked(t *testing.T) {
 			header           http.Header
 		}{
 			{"GET /data/own/old?versionId=v&x-id=GetObject&X-Amz-Checksum-Mode=ENABLED", "", "GET /own/old?versionId=v ", sent, ofRead},
+			{"GET /data/own/old?x-user=a%26acl&X-Minio-Extract=true&x-amz_acl=a&x-%0Ax-amz-acl=a", "", "GET /own/old ", sent, ofRead},
+			{"DELETE /data?policy&x-minio-force-delete=true", "", "DELETE /?policy= ", nil, http.Header{}},
 			{"HEAD /data/own/old", "", "HEAD /own/old ", sent, ofRead},
 			{"HEAD /data", "", "HEAD / ", sent, ofRead},
 			{"GET /data/own/old?acl=%0A", "", "GET /own/old?acl= ", sent, ofRead},

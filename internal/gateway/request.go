@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"cmp"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -76,6 +77,7 @@ func (req *request) parse(ofHost string) error {
 	if req.query, err = url.ParseQuery(req.URL.RawQuery); err != nil {
 		return s3Error(http.StatusBadRequest, "InvalidURI", "the query can't be read")
 	}
+	maps.DeleteFunc(req.query, func(name string, _ []string) bool { return isIgnored(name) })
 	req.bucket = ofHost
 	req.key = strings.TrimPrefix(req.URL.Path, "/")
 	if ofHost == "" {
@@ -89,6 +91,15 @@ func (req *request) parse(ofHost string) error {
 	}
 	return engine.CheckKey(req.key)
 }
+
+// isIgnored reports whether S3 only logs a query parameter, such as the x-id that SDKs add. Another store might act on
+// such a parameter, so it is never forwarded.
+func isIgnored(name string) bool {
+	return strings.HasPrefix(strings.ToLower(name), "x-") && !isAmz(name)
+}
+
+// isAmz reports whether a header or a query parameter is one of S3's x-amz-* options.
+func isAmz(name string) bool { return strings.HasPrefix(strings.ToLower(name), "x-amz-") }
 
 // An operation is a request that S3 has a name for.
 type operation struct {
@@ -142,9 +153,9 @@ func (req *request) matches(o *operation) bool {
 }
 
 // takes reports whether the operation accepts this parameter. All operations accept the
-// signature parameters and the x-id that SDKs add.
+// signature's parameters, and those that stand for headers.
 func (o *operation) takes(name string) bool {
-	if name == "x-id" || strings.HasPrefix(strings.ToLower(name), "x-amz-") {
+	if isAmz(name) {
 		return true
 	}
 	for _, s := range slices.Concat(o.sub, o.with) {

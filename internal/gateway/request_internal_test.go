@@ -68,6 +68,11 @@ func TestWhichOperationARequestIs(t *testing.T) {
 		"DELETE /b/k?versionId=1&tagging":  {"DeleteObjectTagging", "DeleteObjectTagging"},
 		"PUT /b/k?partNumber=1&uploadId=u": {"UploadPart", "UploadPartCopy"},
 
+		"GET /b/k?x-user=a&X-Job":            {"GetObject", "GetObject"},
+		"PUT /b/k?x-tagging&x-copy-source=a": {"PutObject", "CopyObject"},
+		"PUT /b/k?x-user=a&tagging":          {"PutObjectTagging", "PutObjectTagging"},
+		"GET /b/k?x-user=a&xuser":            {},
+
 		"GET /b/k?annotation":                  {"ListObjectAnnotations", "ListObjectAnnotations"},
 		"GET /b/k?annotation&annotationName=a": {"GetObjectAnnotation", "GetObjectAnnotation"},
 		"PUT /b/k?annotation&annotationName=a": {},
