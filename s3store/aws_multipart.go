@@ -56,6 +56,7 @@ func (s *awsAdapter) createUpload(ctx context.Context, key string, req engine.Up
 		Metadata:                s.inputMetadata(ctx, h),
 		ServerSideEncryption:    types.ServerSideEncryption(req.SSE),
 		SSEKMSKeyId:             optional(req.SSEKMSKeyID),
+		SSEKMSEncryptionContext: optional(req.SSEKMSContext),
 		Tagging:                 optional(tagging(req.Tags)),
 		ChecksumAlgorithm:       types.ChecksumAlgorithm(req.Checksum),
 		RequestPayer:            s.payer(),

@@ -55,6 +55,7 @@ func (s *awsAdapter) putObject(ctx context.Context, key string, req engine.PutRe
 		Metadata:                s.inputMetadata(ctx, h),
 		ServerSideEncryption:    types.ServerSideEncryption(req.SSE),
 		SSEKMSKeyId:             optional(req.SSEKMSKeyID),
+		SSEKMSEncryptionContext: optional(req.SSEKMSContext),
 		Tagging:                 optional(tagging(req.Tags)),
 		ChecksumAlgorithm:       types.ChecksumAlgorithm(s.algorithm("CRC32C", putsNeedCRC64)),
 		ContentMD5:              optional(md5),

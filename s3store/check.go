@@ -58,7 +58,7 @@ func (b bucket) checkPut(ctx context.Context, key string, req engine.PutRequest)
 	if err := b.checkCondition(opPut, key, req.Condition); err != nil {
 		return err
 	}
-	return b.checkHeaders(opPut, key, req.Headers, req.SSE, req.SSEKMSKeyID)
+	return b.checkHeaders(opPut, key, req.Headers, req.SSE, req.SSEKMSKeyID, req.SSEKMSContext)
 }
 
 func (b bucket) checkCondition(o op, key string, c engine.Condition) error {
@@ -78,13 +78,13 @@ func (b bucket) checkETag(o op, key, etag string) error {
 	return nil
 }
 
-func (b bucket) checkHeaders(o op, key string, h engine.Headers, sse, sseKey string) error {
+func (b bucket) checkHeaders(o op, key string, h engine.Headers, sse, sseKey, sseContext string) error {
 	for _, f := range [...]struct{ name, value string }{
 		{"content type", h.ContentType}, {"content encoding", h.ContentEncoding},
 		{"content disposition", h.ContentDisposition}, {"content language", h.ContentLanguage},
 		{"cache control", h.CacheControl}, {"expires", h.Expires},
 		{"website redirect", h.WebsiteRedirect}, {"storage class", h.StorageClass},
-		{"ACL", h.ACL}, {"encryption", sse}, {"encryption key", sseKey},
+		{"ACL", h.ACL}, {"encryption", sse}, {"encryption key", sseKey}, {"encryption context", sseContext},
 	} {
 		if !sendable(f.value) {
 			return b.reject(o, key, fmt.Errorf("%s %q: %s", f.name, f.value, printableRule))
@@ -112,7 +112,7 @@ func (b bucket) checkUpload(ctx context.Context, key string, req engine.UploadRe
 	if err := b.checkFullChecksum(opCreate, key, req.Checksum); err != nil {
 		return err
 	}
-	return b.checkHeaders(opCreate, key, req.Headers, req.SSE, req.SSEKMSKeyID)
+	return b.checkHeaders(opCreate, key, req.Headers, req.SSE, req.SSEKMSKeyID, req.SSEKMSContext)
 }
 
 // checkFullChecksum accepts the algorithms whose part checksums can be combined into one.

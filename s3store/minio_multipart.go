@@ -30,7 +30,7 @@ func (s *minioAdapter) createUpload(ctx context.Context, key string, req engine.
 	if err != nil {
 		return engine.Upload{}, err
 	}
-	opts, extra := s.headerOptions(ctx, req.Headers, req.SSE, req.SSEKMSKeyID, req.Tags)
+	opts, extra := s.headerOptions(ctx, req.Headers, req.SSE, req.SSEKMSKeyID, req.SSEKMSContext, req.Tags)
 	if req.Checksum != "" {
 		extra["x-amz-checksum-algorithm"] = req.Checksum
 		extra["x-amz-checksum-type"] = "FULL_OBJECT"

@@ -47,7 +47,9 @@ func (c contextReader) Read(p []byte) (int, error) {
 
 // headerOptions returns the options of a write for everything except the bytes, and a
 // map for setting more headers.
-func (s *minioAdapter) headerOptions(ctx context.Context, h engine.Headers, sse, sseKey string, tagged map[string]string) (minio.PutObjectOptions, setHeaders) {
+func (s *minioAdapter) headerOptions(
+	ctx context.Context, h engine.Headers, sse, sseKey, sseContext string, tagged map[string]string,
+) (minio.PutObjectOptions, setHeaders) {
 	extra := setHeaders{}
 	opts := minio.PutObjectOptions{
 		ContentType:             h.ContentType,
@@ -70,6 +72,7 @@ func (s *minioAdapter) headerOptions(ctx context.Context, h engine.Headers, sse,
 		"x-amz-acl":                    h.ACL,
 		"x-amz-server-side-encryption": sse,
 		"x-amz-server-side-encryption-aws-kms-key-id": sseKey,
+		"x-amz-server-side-encryption-context":        sseContext,
 		// Avoid UserTags: minio-go silently drops all of them if one is invalid.
 		"x-amz-tagging": tagging(tagged),
 	} {
@@ -164,7 +167,7 @@ func (s *minioAdapter) putObject(ctx context.Context, key string, req engine.Put
 	if err != nil {
 		return engine.PutResult{}, s.notSent(opPut, key, err)
 	}
-	opts, _ := s.headerOptions(ctx, req.Headers, req.SSE, req.SSEKMSKeyID, req.Tags)
+	opts, _ := s.headerOptions(ctx, req.Headers, req.SSE, req.SSEKMSKeyID, req.SSEKMSContext, req.Tags)
 	opts.DisableContentSha256 = true // do not sign each chunk
 	// minio-go looks here for a checksum before it adds one of its own.
 	opts.UserMetadata[checksumHeader(crc.Algorithm)] = crc.Value

@@ -239,6 +239,7 @@ func TestRefusedLocally(t *testing.T) {
 		"website redirect": func(r *engine.PutRequest) { r.Headers.WebsiteRedirect = "/\x7f" },
 		"metadata value":   func(r *engine.PutRequest) { r.Headers.Metadata = map[string]string{"a": "\x01"} },
 		"metadata key":     func(r *engine.PutRequest) { r.Headers.Metadata = map[string]string{"A": "e"} },
+		"KMS context":      func(r *engine.PutRequest) { r.SSEKMSContext = "e30=\r\nx-amz-acl: public-read" },
 		"key without sse":  func(r *engine.PutRequest) { r.SSEKMSKeyID = "key" },
 	} {
 		for _, sdk := range sdks {
@@ -687,6 +688,24 @@ func TestHeadersOfEveryWrite(t *testing.T) {
 			if len(got) != 2 || got[0] != c.want || got[1] != c.want {
 				t.Errorf("%s sent %q, want twice %q", sdk.name, got, c.want)
 			}
+		}
+	}
+}
+
+// An encryption context also applies to the encryption that the options add.
+func TestEncryptionContextOnTheWire(t *testing.T) {
+	const sseContext = "eyJ0ZWFtIjoic2FsZXMifQ=="
+	for _, sdk := range sdks {
+		r := serve(t, func(w http.ResponseWriter, req *http.Request) { xmlError(w, req, 400, "InvalidArgument", "enough") })
+		s := sdk.open(client{url: r.URL, opts: &s3store.Options{SSE: "aws:kms"}}, t)
+		_, _ = s.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent(), SSEKMSContext: sseContext})
+		_, _ = s.CreateUpload(t.Context(), "k", engine.UploadRequest{SSEKMSContext: sseContext})
+		var got []string
+		for _, req := range r.requests() {
+			got = append(got, req.Header.Get("X-Amz-Server-Side-Encryption")+" "+req.Header.Get("X-Amz-Server-Side-Encryption-Context"))
+		}
+		if want := "aws:kms " + sseContext; !slices.Equal(got, []string{want, want}) {
+			t.Errorf("%s sent %q, want twice %q", sdk.name, got, want)
 		}
 	}
 }

@@ -31,15 +31,16 @@ func unsent(err error) error {
 // putRequest returns the request that sends the write's body in one PUT.
 func (w *write) putRequest() PutRequest {
 	return PutRequest{
-		Body: w.body, Headers: w.opts.Headers, Tags: w.opts.Tags, SSE: w.opts.SSE, SSEKMSKeyID: w.opts.SSEKMSKeyID,
+		Body: w.body, Headers: w.opts.Headers, Tags: w.opts.Tags,
+		SSE: w.opts.SSE, SSEKMSKeyID: w.opts.SSEKMSKeyID, SSEKMSContext: w.opts.SSEKMSContext,
 	}
 }
 
 // uploadRequest returns the request that starts a multipart upload of the write's body.
 func (w *write) uploadRequest() UploadRequest {
 	return UploadRequest{
-		Headers: w.opts.Headers, SSE: w.opts.SSE, SSEKMSKeyID: w.opts.SSEKMSKeyID, Tags: w.opts.Tags,
-		Checksum: uploadChecksum,
+		Headers: w.opts.Headers, Tags: w.opts.Tags, Checksum: uploadChecksum,
+		SSE: w.opts.SSE, SSEKMSKeyID: w.opts.SSEKMSKeyID, SSEKMSContext: w.opts.SSEKMSContext,
 	}
 }
 

@@ -21,7 +21,7 @@ func (req *request) hoist() error {
 	hoisted := make(http.Header)
 	for name, values := range req.query {
 		switch name = http.CanonicalHeaderKey(name); {
-		case !strings.HasPrefix(strings.ToLower(name), "x-amz-"), slices.Contains(signing, name):
+		case !isAmz(name), slices.Contains(signing, name):
 		case name == "X-Amz-Checksum-Crc32" && values[0] == "AAAAAA==":
 			// The SDK for JavaScript puts the checksum of an empty body into every URL.
 		case hoisted[name] != nil, req.Header[name] != nil && !slices.Equal(req.Header[name], values):
@@ -41,7 +41,8 @@ func (req *request) hoist() error {
 // handles itself. Where it ignores one on some operation, so does S3.
 var understood = strings.Fields(`
 	Date Security-Token Content-Sha256 Decoded-Content-Length Trailer Mp-Object-Size
-	Acl Storage-Class Tagging Website-Redirect-Location Server-Side-Encryption Server-Side-Encryption-Aws-Kms-Key-Id
+	Acl Storage-Class Tagging Website-Redirect-Location
+	Server-Side-Encryption Server-Side-Encryption-Aws-Kms-Key-Id Server-Side-Encryption-Context
 	Copy-Source Copy-Source-Range Metadata-Directive Tagging-Directive
 	Copy-Source-If-Match Copy-Source-If-None-Match Copy-Source-If-Modified-Since Copy-Source-If-Unmodified-Since
 	Expected-Bucket-Owner Source-Expected-Bucket-Owner Optional-Object-Attributes`)
@@ -62,7 +63,7 @@ func (req *request) checkHeaders(forwarded ...string) error {
 			continue
 		case name == "X-Amz-Meta-Snowball-Auto-Extract", name == "X-Minio-Force-Delete": // MinIO would change other keys
 		case req.changes() && (name == "If-Modified-Since" || name == "If-Unmodified-Since"):
-		case !strings.HasPrefix(strings.ToLower(name), "x-amz-"): // a parameter with an invalid name keeps its case
+		case !isAmz(name): // a parameter with an invalid name keeps its case
 			continue
 		case strings.HasPrefix(rest, "Meta-"), strings.HasPrefix(rest, "Checksum-"), slices.Contains(understood, rest), slices.Contains(harmless, rest):
 			continue
