@@ -5,6 +5,9 @@ import (
 	"fmt"
 )
 
+// ErrOtherETag is the [ErrPreconditionFailed] of a write's IfETag, as opposed to that of a copy's source.
+var ErrOtherETag = fmt.Errorf("%w", ErrPreconditionFailed)
+
 // An ifETagSender replaces only the object with a given ETag.
 type ifETagSender struct {
 	sender
@@ -31,5 +34,5 @@ func (s *ifETagSender) prepare(ctx context.Context, w *write, v verdict, seen ob
 }
 
 func (s *ifETagSender) mismatch() error {
-	return noRetry(fmt.Errorf("%w: the object is not the one with ETag %s any more", ErrPreconditionFailed, s.etag))
+	return noRetry(fmt.Errorf("%w: the object is not the one with ETag %s any more", ErrOtherETag, s.etag))
 }

@@ -1,7 +1,9 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"strings"
 
@@ -43,8 +45,52 @@ func (p precondition) resolve(ctx context.Context, gd *engine.Guard, key string)
 		return precondition{none: "*"}, nil
 	case err != nil:
 		return p, err
-	case p.match != "" && !anyETag(p.match, info.ETag), anyETag(p.none, info.ETag):
-		return p, s3Error(http.StatusPreconditionFailed, "PreconditionFailed", "the object does not meet the request's condition")
+	case p.match != "" && !anyETag(p.match, info.ETag):
+		return p, unmet("If-Match")
+	case anyETag(p.none, info.ETag):
+		return p, unmet("If-None-Match")
 	}
 	return precondition{match: info.ETag}, nil
+}
+
+// unmetMessage is S3's message for a failed condition. s3fs recognises by it that an open file was replaced.
+const unmetMessage = "At least one of the pre-conditions you specified did not hold"
+
+// unmet returns the error for a program's condition that the gateway has evaluated itself. header is spelled as
+// S3 spells it in the element Condition.
+func unmet(header string) error {
+	return &refusal{status: http.StatusPreconditionFailed, code: "PreconditionFailed", message: unmetMessage, condition: header}
+}
+
+// unmetCondition returns the header of the program's own condition if a request has failed only because of that, and
+// otherwise "".
+func unmetCondition(err error) string {
+	switch own, isOwn := errors.AsType[*refusal](err); {
+	case calls.InDoubt(err), errors.Is(err, errStopped), lateness(err) != "":
+		return ""
+	case isOwn:
+		return own.condition
+	case errors.Is(err, guard.ErrExists):
+		return "If-None-Match"
+	case errors.Is(err, engine.ErrOtherETag):
+		return "If-Match"
+	}
+	return ""
+}
+
+// unlessLate returns the error of a write to key. If the program's own condition has failed, but the program is no longer
+// the owner, it returns that refusal instead. The program would otherwise conclude that its work has been done, and go on.
+func (g *Gateway) unlessLate(req *request, key string, failure error) error {
+	if unmetCondition(failure) == "" {
+		return failure
+	}
+	ctx, end, err := g.begin(req.Context())
+	if err != nil {
+		return err
+	}
+	defer end()
+	if s, covered := g.covering(req.bucket, key); covered {
+		err = req.backend.Guard.ConfirmOwner(ctx, s.Session.Token(), key)
+	}
+	return cmp.Or(g.withStopError(ctx, err), failure)
 }

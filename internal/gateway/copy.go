@@ -77,7 +77,7 @@ func (g *Gateway) copyObject(w *writer, req *request) error {
 		return nil
 	}
 	if err := cmp.Or(src.found(req, obj, err), tagsErr); err != nil {
-		return err
+		return g.unlessLate(req, req.key, err)
 	}
 	if toItself && !c.ReplaceHeaders && !c.ReplaceTags && !req.copyChanges(obj, o) {
 		return s3Error(http.StatusBadRequest, "InvalidRequest", "the object would be copied to itself, and nothing would change")
@@ -278,8 +278,9 @@ func (s *source) found(req *request, o engine.Object, err error) error {
 		return guard.ErrNotFound
 	case o.Size < 0:
 		return fmt.Errorf("%w: it reports no size for the object to copy", engine.ErrRejected)
-	case condition(s.conditions, copySource+"-", o) != http.StatusOK:
-		return s3Error(http.StatusPreconditionFailed, "PreconditionFailed", "the source of the copy does not meet the request's condition")
+	}
+	if status, header := condition(s.conditions, "x-amz-copy-source-", o); status != http.StatusOK {
+		return unmet(header)
 	}
 	s.object = o
 	if o.VersionID != "" {

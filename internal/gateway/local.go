@@ -66,11 +66,17 @@ func reply(r *http.Request, status int, doc any) *http.Response {
 	return resp
 }
 
-// failed builds an error response. The Gateway reuses its request id, as it does a store's.
+// failed builds an error response.
 func failed(r *http.Request, status int, code, message string) *http.Response {
-	id := newRequestID()
-	resp := reply(r, status, xmlError{Code: code, Message: message, Resource: r.URL.Path, RequestID: id})
-	resp.Header.Set("X-Amz-Request-Id", id)
+	return failedWith(r, status, xmlError{Code: code, Message: message})
+}
+
+// failedWith builds the response with the error doc. The Gateway reuses its request id, as it does a store's.
+func failedWith(r *http.Request, status int, doc xmlError) *http.Response {
+	doc.Resource = r.URL.Path
+	doc.RequestID = newRequestID()
+	resp := reply(r, status, doc)
+	resp.Header.Set("X-Amz-Request-Id", doc.RequestID)
 	return resp
 }
 
@@ -126,7 +132,7 @@ func (t storeTransport) tryObject(r *http.Request, key string) (*http.Response, 
 	if err != nil {
 		return nil, err
 	}
-	status := condition(r.Header, "", o)
+	status, header := condition(r.Header, "", o)
 	resp := reply(r, status, nil)
 	h := resp.Header
 	h.Set("ETag", s3text.Quote(o.ETag))
@@ -152,7 +158,7 @@ func (t storeTransport) tryObject(r *http.Request, key string) (*http.Response, 
 	case http.StatusNotModified:
 		return resp, nil
 	case http.StatusPreconditionFailed:
-		return failed(r, status, "PreconditionFailed", "the object does not meet the request's condition"), nil
+		return failedWith(r, status, xmlError{Code: "PreconditionFailed", Message: unmetMessage, Condition: header}), nil
 	}
 	offset, size, ranged, ok := byteRange(r.Header.Get("Range"), o.Size)
 	if !ok {
@@ -180,9 +186,9 @@ func (t storeTransport) tryObject(r *http.Request, key string) (*http.Response, 
 	return resp, nil
 }
 
-// condition evaluates a read's conditions against the object. prefix is prepended to the
-// header names.
-func condition(h http.Header, prefix string, o engine.Object) int {
+// condition evaluates a read's conditions against the object, and returns the header of the one that fails, if any.
+// prefix is prepended to the header names.
+func condition(h http.Header, prefix string, o engine.Object) (status int, header string) {
 	modified := o.LastModified.Truncate(time.Second)
 	after := func(name string) (is, asked bool) {
 		t, err := http.ParseTime(h.Get(prefix + name))
@@ -190,19 +196,19 @@ func condition(h http.Header, prefix string, o engine.Object) int {
 	}
 	if m := h.Get(prefix + "If-Match"); m != "" {
 		if !anyETag(m, o.ETag) {
-			return http.StatusPreconditionFailed
+			return http.StatusPreconditionFailed, prefix + "If-Match"
 		}
 	} else if is, asked := after("If-Unmodified-Since"); asked && is {
-		return http.StatusPreconditionFailed
+		return http.StatusPreconditionFailed, prefix + "If-Unmodified-Since"
 	}
 	if m := h.Get(prefix + "If-None-Match"); m != "" {
 		if anyETag(m, o.ETag) {
-			return http.StatusNotModified
+			return http.StatusNotModified, prefix + "If-None-Match"
 		}
 	} else if is, asked := after("If-Modified-Since"); asked && !is {
-		return http.StatusNotModified
+		return http.StatusNotModified, prefix + "If-Modified-Since"
 	}
-	return http.StatusOK
+	return http.StatusOK, ""
 }
 
 // byteRange parses a single range. Like S3, it ignores multiple or malformed ranges.

@@ -107,7 +107,7 @@ func (g *Gateway) uploadPartCopy(w *writer, req *request) error {
 	}
 	obj, err := src.head(req.Context())
 	if err := src.found(req, obj, err); err != nil {
-		return err
+		return g.unlessLate(req, req.key, err)
 	}
 	from := engine.CopySource{Key: src.key, VersionID: src.version, ETag: src.object.ETag}
 	size := src.object.Size

@@ -40,7 +40,7 @@ func TestWhichFailuresCountAsRefused(t *testing.T) {
 			_, err := g.write(g.request(), ending("own/k", "", cause))
 			g.counts(cause.Error(), err, want)
 		}
-		conditional := ending("own/old", "", engine.ErrPreconditionFailed)
+		conditional := ending("own/old", "", engine.ErrOtherETag)
 		conditional.match = `"other"`
 		_, err := g.write(g.request(), conditional)
 		g.counts("the program's own condition", err, false)

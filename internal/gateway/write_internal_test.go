@@ -185,7 +185,7 @@ func TestWhatAWriteLeaves(t *testing.T) {
 
 func TestFailedConditionIsAnsweredAsByS3(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
-		unmet := engine.ErrPreconditionFailed
+		unmet := engine.ErrOtherETag
 		perhaps := fmt.Errorf("%w: %w", engine.ErrOutcomeUnknown, unmet)
 		for _, c := range []struct {
 			key, header, value string

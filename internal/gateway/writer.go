@@ -83,7 +83,7 @@ func (w *writer) fail(req *request, r *refusal) {
 }
 
 func (w *writer) errorDocument(req *request, r *refusal) xmlError {
-	return xmlError{Code: r.code, Message: r.message, Reason: r.reason, Resource: req.URL.Path, RequestID: w.id}
+	return xmlError{Code: r.code, Message: r.message, Condition: r.condition, Reason: r.reason, Resource: req.URL.Path, RequestID: w.id}
 }
 
 const (
