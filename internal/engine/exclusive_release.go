@@ -160,7 +160,7 @@ func (h *holder) warnOfUnanswered(ctx context.Context, date time.Time) {
 // most a minute, or 16 minutes for the completion of more than 256 parts. Cancelling ctx does not end
 // that wait; only a deadline that had not yet passed at the call does. Releasing then takes at most
 // ten seconds per scope. Finally, in either kind of scope, Release waits up to three seconds for any
-// other writes in flight: see [Store.Drain].
+// other writes in flight: see [Store.Drain]. It warns if failed releases of attempts still block keys.
 //
 // After an error, or if a request got no final response, the next owner waits as after a crash.
 // Nothing is lost, and after an error another call may still succeed. A Guard releases a permit
@@ -186,5 +186,6 @@ func (g *Guard) Release(ctx context.Context) error {
 	}
 	g.store.Drain(ctx)
 	g.rootGuard.store.Drain(ctx)
+	g.unreleased.report(ctx, g.log)
 	return errors.Join(errs...)
 }

@@ -9,9 +9,6 @@ import (
 	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
-// itemDeletes is how many items are deleted concurrently.
-const itemDeletes = 16
-
 // RemoveItems deletes the key items of a shared scope from table, and returns how many there were. It first waits
 // until none of their attempts can be applied.
 func (l *LeftScope) RemoveItems(ctx context.Context, table WorkerTable) (removed int64, err error) {
@@ -36,7 +33,7 @@ func (l *LeftScope) RemoveItems(ctx context.Context, table WorkerTable) (removed
 		return 0, err
 	}
 	remove := func(ctx context.Context, _ int, item Item) error { return table.DeleteItem(ctx, item.Key) }
-	for failed, err := range pool.Run(ctx, itemDeletes, table.Items(ctx, prefix), func() bool { return true }, remove) {
+	for failed, err := range pool.Run(ctx, 0, table.Items(ctx, prefix), func() bool { return true }, remove) {
 		if err := cmp.Or(err, failed); err != nil {
 			return removed, fmt.Errorf("remove the key items of scope %s: %w", l.last.Scope(), err)
 		}

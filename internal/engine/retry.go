@@ -10,7 +10,7 @@ import (
 	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
-// ErrThrottled is part of a [Store]'s error if the store asks for fewer requests. It does not say
+// ErrThrottled is part of the error of a [Store] or a [WorkerTable] that asks for fewer requests. It does not say
 // whether the request was applied. Such errors have a separate retry budget: 60 attempts, about two
 // minutes with the default Backoff, unless Options.MaxAttempts is below its default.
 var ErrThrottled = errors.New("throttled by the store")
@@ -120,7 +120,8 @@ func (c *call) budget(cause error) (n *int, most int) {
 	if errors.Is(cause, ErrSilent) {
 		return &c.silences, min(c.g.options.MaxAttempts, silentAttempts)
 	}
-	if errors.Is(cause, ErrThrottled) && c.g.options.MaxAttempts >= defaultAttempts {
+	retried := errors.Is(cause, context.DeadlineExceeded) // a table has retried the request until its timeout
+	if errors.Is(cause, ErrThrottled) && !retried && c.g.options.MaxAttempts >= defaultAttempts {
 		return &c.throttles, max(c.g.options.MaxAttempts, throttledAttempts)
 	}
 	return &c.failures, c.g.options.MaxAttempts
@@ -160,6 +161,9 @@ type gaveUp struct {
 
 // noRetry returns err in a form that ends the engine's loop after the first attempt.
 func noRetry(err error) error { return &gaveUp{1, err} }
+
+// GaveUp returns err in a form that the engine does not retry, for a client that has made its last attempt.
+func GaveUp(attempts int, err error) error { return &gaveUp{attempts, err} }
 
 func (g *gaveUp) Error() string {
 	if g.attempts == 1 {

@@ -2,13 +2,15 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"maps"
 	"time"
 )
 
 // A WorkerTable is what a shared scope needs of an issuer besides tokens. Programs have no use for it, so an issuer
-// keeps it in a private field. No method retries more than its client does.
+// keeps it in a private field. No method retries more than its client does. A write repeats a read that has failed,
+// unless the error is a refusal or comes from [GaveUp].
 type WorkerTable interface {
 	// ReadCounter reads the counter of a scope, and refuses one from which Issue would take no number, such as a restored
 	// copy. The error for a missing one includes [ErrNoCounter].
@@ -36,6 +38,9 @@ type WorkerTable interface {
 	// DeleteItem deletes an item, if it exists.
 	DeleteItem(ctx context.Context, key ItemKey) error
 }
+
+// ErrNotApplied is part of the error of [WorkerTable.SwapItem] if the table has rejected every copy of the request.
+var ErrNotApplied = errors.New("the request was not applied")
 
 // A ScopeCreator is a [WorkerTable] that creates a shared scope at its first use, as that of the embedded store does.
 type ScopeCreator interface {

@@ -175,6 +175,7 @@ func TestAbsenceOfAMarkIsConfirmed(t *testing.T) {
 
 func TestWorkerNeedsItsItem(t *testing.T) {
 	withWorkers(t, func(e *workersFixture) {
+		e.g = e.worker(engine.Options{MaxAttempts: 1})
 		e.next("item", losingResponse)
 		e.is(e.write(1, "A"), errNoAnswer)
 		e.sent("item")
@@ -188,6 +189,53 @@ func TestWorkerNeedsItsItem(t *testing.T) {
 		e.sent("item head item")
 		e.holds(outputKey, noObject)
 	})
+}
+
+// The table's client has its own retries, but fewer than a HEAD gets.
+func TestWorkerRetriesItsReadsOfTheTable(t *testing.T) {
+	withWorkers(t, func(e *workersFixture) {
+		e.next("item", slices.Repeat([]intercept{losingResponse}, 9)...)
+		e.writes(1, "A", engine.Created)
+		e.next("item", slices.Repeat([]intercept{failing(engine.ErrThrottled)}, 59)...)
+		e.writes(2, "B", engine.Replaced)
+
+		e.next("item", slices.Repeat([]intercept{losingResponse}, 11)...)
+		e.is(e.write(3, "C"), errNoAnswer)
+		e.sentOf("item", 10)
+	})
+}
+
+func TestWorkerRetriesItsReadOfTheCounter(t *testing.T) {
+	withWorkers(t, func(e *workersFixture) {
+		e.g = e.worker(engine.Options{MaxAttempts: 3})
+		e.writes(1, "A", engine.Created)
+		time.Sleep(2 * time.Minute) // the counter must be verified again
+		e.table.Refusal = errNoAnswer
+		e.table.CounterReads = 0
+		e.is(e.write(2, "B"), errNoAnswer)
+		e.deeplyEqual(e.table.CounterReads, 3)
+	})
+}
+
+// The observation that is kept for resending a request has a date that never advances.
+func TestLostResponseIsFollowedByARepair(t *testing.T) {
+	for outcome, lose := range map[engine.Outcome]intercept{engine.Created: losingRequest, engine.AlreadyApplied: losingResponse} {
+		withWorkers(t, func(e *workersFixture) {
+			e.announcingWorker()
+			e.next("send", func(ctx context.Context, apply func()) error {
+				err := lose(ctx, apply)
+				e.is(e.repair(100), nil)
+				time.Sleep(3 * time.Second)
+				_, other := e.g.Put(ctx, e.token(100), "out/other", engine.Bytes(nil), &engine.PutOptions{DryRun: true}) // it reads the fence
+				e.is(other, engine.ErrLeaseHeld)
+				return err
+			})
+			res, err := e.writeWith(e.within(time.Hour), e.g, 100, "A", engine.PutOptions{})
+			e.is(err, nil)
+			e.deeplyEqual(res.Outcome, outcome)
+			e.holds(outputKey, "A")
+		})
+	}
 }
 
 func TestWorkerNeedsItsHead(t *testing.T) {

@@ -54,7 +54,9 @@ func (c counted) UpdateItem(ctx context.Context, in *dynamodb.UpdateItemInput, o
 
 // Query implements DynamoDBAPI.
 func (c counted) Query(ctx context.Context, in *dynamodb.QueryInput, opts ...func(*dynamodb.Options)) (*dynamodb.QueryOutput, error) {
-	return c.DynamoDBAPI.Query(ctx, in, append(opts, endSilence, c.setRegion)...)
+	var call contact
+	out, err := c.DynamoDBAPI.Query(ctx, in, append(opts, call.watch, endSilence, c.setRegion)...)
+	return out, call.explain(err)
 }
 
 // Scan implements DynamoDBAPI.

@@ -49,7 +49,7 @@ func (t workerTable) itemError(verb string, err error) error {
 func (t workerTable) GetItem(ctx context.Context, key engine.ItemKey) (engine.ItemAttributes, error) {
 	out, err := t.client.GetItem(ctx, &dynamodb.GetItemInput{TableName: &t.table, Key: itemKey(key), ConsistentRead: aws.Bool(true)})
 	if err != nil {
-		return nil, t.itemError("read the key's item", err)
+		return nil, finalUnlessTransient(t.itemError("read the key's item", err))
 	}
 	return itemAttributes(out.Item), nil
 }
@@ -144,6 +144,7 @@ func (t workerTable) DeleteItem(ctx context.Context, key engine.ItemKey) error {
 	if !ok {
 		return fmt.Errorf("%w: the DynamoDB client has no method DeleteItem", guard.ErrUnsupported)
 	}
-	_, err := client.DeleteItem(ctx, &dynamodb.DeleteItemInput{TableName: &t.table, Key: itemKey(key)}, endSilence, t.setRegion)
-	return t.itemError("delete a key item", withPolicy(&t.table, err))
+	var call contact
+	_, err := client.DeleteItem(ctx, &dynamodb.DeleteItemInput{TableName: &t.table, Key: itemKey(key)}, call.watch, endSilence, t.setRegion)
+	return t.itemError("delete a key item", withPolicy(&t.table, call.explain(err)))
 }

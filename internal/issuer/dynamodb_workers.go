@@ -26,7 +26,7 @@ func (d *DynamoDB) serveWorkers() { *private.Field(d) = workerTable{d} }
 
 // ReadCounter implements [engine.WorkerTable].
 func (t workerTable) ReadCounter(ctx context.Context, scope string) (Counter, error) {
-	return withFreshIdentity(ctx, t.DynamoDB, func() (c Counter, err error) {
+	c, err := withFreshIdentity(ctx, t.DynamoDB, func() (c Counter, err error) {
 		before := t.knownCounter(scope)
 		item, err := t.read(ctx, scope)
 		if err != nil {
@@ -39,6 +39,7 @@ func (t workerTable) ReadCounter(ctx context.Context, scope string) (Counter, er
 		c.Issuer, c.Number, err = t.idAndNumber(scope, item)
 		return c, err
 	})
+	return c, finalUnlessTransient(err)
 }
 
 // ForURLScope implements [engine.WorkerTable].

@@ -34,8 +34,6 @@ const (
 	maxItemSize = 64 << 10
 	// maxKnownItems bounds an [itemCache].
 	maxKnownItems = 1 << 12
-	// itemReads is how many items a listing reads concurrently.
-	itemReads = 16
 )
 
 // A storedItem is an item as it was read or written. It is zero if there is no object.
@@ -208,7 +206,7 @@ func (t bucketTable) Items(ctx context.Context, prefix engine.ItemKey) iter.Seq2
 		return result{engine.Item{Key: key, Attributes: attributes}, err}
 	}
 	return func(yield func(engine.Item, error) bool) {
-		for r, err := range pool.Run(ctx, itemReads, listed, func() bool { return true }, read) {
+		for r, err := range pool.Run(ctx, 0, listed, func() bool { return true }, read) {
 			if err = errors.Join(err, r.err); !yield(r.Item, err) || err != nil {
 				return
 			}

@@ -5,6 +5,7 @@ import (
 	"net/http/httptrace"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -190,9 +191,22 @@ func Idle(ctx context.Context, wait func()) {
 	wait()
 }
 
-// SlowDown halves the adaptive window in which the item of ctx runs, if there is one. A store's
-// adapter calls it when a request is throttled: the item's own error comes only after all retries.
+// throttledKey has the *atomic.Bool of [WatchThrottling].
+type throttledKey struct{}
+
+// WatchThrottling returns a context, and a function that reports whether a request with that context was throttled. The
+// error of a call that has timed out may not show that.
+func WatchThrottling(ctx context.Context) (_ context.Context, throttled func() bool) {
+	seen := new(atomic.Bool)
+	return context.WithValue(ctx, throttledKey{}, seen), seen.Load
+}
+
+// SlowDown halves the adaptive window in which the item of ctx runs, if there is one. The adapter of a store
+// or a table calls it when a request is throttled: the item's own error comes only after all retries.
 func SlowDown(ctx context.Context) {
+	if seen, ok := ctx.Value(throttledKey{}).(*atomic.Bool); ok {
+		seen.Store(true)
+	}
 	w, ok := ctx.Value(windowKey{}).(*window)
 	if !ok || !w.adapts {
 		return

@@ -14,6 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
+	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/site"
@@ -79,6 +80,9 @@ func TestThrottlingIsOutlasted(t *testing.T) {
 			_, err = client.DescribeTable(t.Context(), &dynamodb.DescribeTableInput{TableName: new("fences")})
 			if (err == nil) != succeeds || (err != nil && !strings.Contains(err.Error(), "ProvisionedThroughputExceeded")) {
 				t.Errorf("throttled for %v: %v", throttling, err)
+			}
+			if errors.Is(err, pool.ErrGaveUp) == succeeds { // otherwise a write would repeat the whole call
+				t.Errorf("throttled for %v: %v, want an end of all retries", throttling, err)
 			}
 		})
 	}
