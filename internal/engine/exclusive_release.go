@@ -186,6 +186,6 @@ func (g *Guard) Release(ctx context.Context) error {
 	}
 	g.store.Drain(ctx)
 	g.rootGuard.store.Drain(ctx)
-	g.unreleased.report(ctx, g.log)
+	g.unreleased.report(ctx, Loud(g.log))
 	return errors.Join(errs...)
 }

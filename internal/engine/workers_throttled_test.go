@@ -31,9 +31,9 @@ func (e *workersFixture) throttleFor(op string, d time.Duration) {
 	}}, 1000)...)
 }
 
-// asCommand makes g the Guard of a command.
+// asCommand makes g the Guard of a command with -q.
 func (e *workersFixture) asCommand() {
-	e.g = e.worker(engine.Options{AwaitKeys: true, Logger: slog.New(slog.NewTextHandler(&e.warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))})
+	e.g = e.worker(engine.Options{AwaitKeys: true, Logger: slog.New(slog.NewTextHandler(&e.warnings, &slog.HandlerOptions{Level: slog.LevelError}))})
 }
 
 // putInWindow writes n keys, four at a time, as the upload of a directory does.
