@@ -80,7 +80,7 @@ func (b *RetryBudget) Outlasts(ctx context.Context, cause error) bool {
 	begins := time.Since(b.failedAt) > recovery
 	b.failedAt = time.Now()
 	if begins && b.perOutage > 0 {
-		b.deadline = time.Now().Add(b.perOutage)
+		b.deadline = time.Now().Add(b.perOutage - spentOn(cause))
 	}
 	left := time.Until(b.deadline)
 	if left <= 0 || b.hurried {
@@ -90,6 +90,15 @@ func (b *RetryBudget) Outlasts(ctx context.Context, cause error) bool {
 		b.log.WarnContext(ctx, "requests keep failing: waiting for the outage to end", "limit", left.Round(time.Second), "error", sdkerr.Brief(cause))
 	}
 	return true
+}
+
+// spentOn returns how much of an outage has passed when a call has used up its normal attempts with cause. Only the two
+// attempts on an unresponsive server take more than seconds.
+func spentOn(cause error) time.Duration {
+	if errors.Is(cause, engine.ErrSilent) {
+		return 2 * MaxSilence
+	}
+	return 0
 }
 
 // pause is the time between the attempts of [RetryBudget.Pause].

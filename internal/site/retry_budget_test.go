@@ -87,6 +87,21 @@ func TestPatience(t *testing.T) {
 	}
 }
 
+// The first attempts on a silent store take minutes, which are part of the outage.
+func TestSilenceCountsAgainstTheBudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := slog.New(slog.DiscardHandler)
+		p := site.NewRetryBudget(log)
+		p.PerOutage(10 * time.Minute)
+		silent := httptest.NewTestServer(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+		begun := time.Now()
+		_, err := guardOver(site.TimeoutClient{Next: silent.Client(), RetryBudget: p, Log: log}, p).Stat(t.Context(), "key")
+		if took := time.Since(begun).Truncate(time.Minute); took != 10*time.Minute || !errors.Is(err, engine.ErrSilent) {
+			t.Errorf("after %v: %v", took, err)
+		}
+	})
+}
+
 func TestEachOutageIsWaitedForOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := site.NewRetryBudget(slog.New(slog.DiscardHandler))
