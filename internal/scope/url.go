@@ -36,7 +36,8 @@ func Folder(url string) (string, error) {
 	_, prefix, _ := s3text.ParseURL(url) // withSlash reports the error
 	switch {
 	case strings.Contains(prefix, "*"):
-		return "", invalid("%q: a prefix has no wildcards, so leave them out", url)
+		return "", invalid("%q: a prefix has no wildcards, so leave them out, "+
+			"unless the job writes a table's partitions, which each need their own scope: see docs/partitions.md", url)
 	case strings.ContainsFunc(prefix, unicode.IsControl): // such as a carriage return from a Windows file
 		return "", invalid("%+q has an invisible character: type it again", url)
 	case len(s3text.Folder(prefix)) > engine.MaxKey:
