@@ -3,10 +3,15 @@ package site
 import (
 	"testing"
 
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
 func TestRulesThatExpireState(t *testing.T) {
+	expiresState := func(rule types.LifecycleRule, root string) bool {
+		harmful := harmfulRulesOf(&s3.GetBucketLifecycleConfigurationOutput{Rules: []types.LifecycleRule{rule}})
+		return len(harmful) > 0 && harmful[0].action == expires && harmful[0].reachesState(root)
+	}
 	prefix := func(p string) *types.LifecycleRuleFilter { return &types.LifecycleRuleFilter{Prefix: &p} }
 	for i, c := range []struct {
 		filter *types.LifecycleRuleFilter
