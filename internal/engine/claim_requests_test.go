@@ -25,6 +25,31 @@ func TestPausesBetweenTheSwapsOfAClaim(t *testing.T) {
 	})
 }
 
+func TestClaimWithoutAFinalResponse(t *testing.T) {
+	for name, tt := range map[string]struct {
+		delay       time.Duration
+		fault       error
+		unconfirmed bool
+	}{
+		"interrupted swap": {time.Hour, nil, true},
+		"lost responses":   {0, io.ErrUnexpectedEOF, true},
+		"unsent swaps":     {0, engine.ErrNotSent, false},
+		"denied swap":      {0, engine.ErrDenied, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withExclusiveFixture(t, func(e *exclusiveFixture) {
+				p := e.permitProcess(engine.Options{})
+				p.fault("swap", 100, tt.delay, tt.fault)
+				ctx, cancel := context.WithTimeout(e.Context(), 10*time.Second)
+				defer cancel()
+				if _, err := p.g.Claim(ctx, e.token(1), nil); err == nil || errors.Is(err, engine.ErrClaimUnconfirmed) != tt.unconfirmed {
+					e.Errorf("got %v", err)
+				}
+			})
+		})
+	}
+}
+
 func TestAdviceForARejectedSwapDependsOnTheStatus(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		for answer, missing := range map[error]bool{engine.ErrNotFound: true, engine.ErrPreconditionFailed: false} {

@@ -3,6 +3,7 @@ package ops
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
 // claimShowJSON is what claim --show prints.
@@ -128,10 +130,6 @@ func runClaim(ctx context.Context, op *Operator, bucket string, o *engine.ClaimO
 	if err != nil {
 		return err
 	}
-	rootBucket, _, err := op.scopes.Site().RootOf(bucket)
-	if err != nil {
-		return err
-	}
 	if err := op.scopes.Choice.NeedToken(); err != nil {
 		return err
 	}
@@ -144,7 +142,7 @@ func runClaim(ctx context.Context, op *Operator, bucket string, o *engine.ClaimO
 	tok := held.Token
 	fresh := held.Fresh
 	res := held.Claimed
-	err = op.scopes.SettleInterrupted(ctx, rootBucket, res.Key, &res, err)
+	err = claimError(res, err)
 	if err == nil && !o.DryRun {
 		op.settings.Env.Run.NoteAttempt()
 	}
@@ -173,6 +171,21 @@ func runClaim(ctx context.Context, op *Operator, bucket string, o *engine.ClaimO
 		text += "\ntoken " + tok.String()
 	}
 	return op.reporter.SayEnd(j, text, err)
+}
+
+// claimError words err, which may be nil, for a command whose only write is the claim with the result res.
+func claimError(res engine.Result, err error) error {
+	if w, ok := errors.AsType[*engine.WaitError](err); ok { // its message would wrongly say that nothing was written
+		return sdkerr.Worded("interrupted while waiting; the scope is claimed, but a previous owner's requests can be applied until "+
+			owner.TimeOfDay(w.PossibleFrom), err)
+	}
+	if errors.Is(err, engine.ErrClaimUnconfirmed) {
+		return &engine.Refusal{
+			Reason: engine.ErrOutcomeUnknown, Key: res.Key, URL: res.URL, Offered: res.Record, Err: err,
+			Cures: []engine.Cure{engine.Fix("repeat the command; if it has a --number, that may be used up, so pass the next attempt, as in 5.2 after 5")},
+		}
+	}
+	return err
 }
 
 func showClaim(ctx context.Context, op *Operator, bucket string) error {

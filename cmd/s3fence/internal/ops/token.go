@@ -114,7 +114,7 @@ func tokenIssue(ctx context.Context, op *Operator) error {
 		err = o.Claim(ctx)
 	}
 	if err != nil {
-		return err
+		return claimError(o.Claimed, err)
 	}
 	return op.out.Answer(newTokenJSON("token-issue", o.Token), o.Token.String())
 }
