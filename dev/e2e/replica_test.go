@@ -47,6 +47,10 @@ func TestFirstUseWarnsOfReplication(t *testing.T) {
 		warns(0, "run", u.url+"job/", "--", "true")
 		warns(warnings, "run", u.url+"site/", "--number", "1", "--", "true")
 		warns(warnings, "init", "--scope", u.url+"other/")
+
+		u = u.with("S3FENCE_NO_PROOF", "1", "S3FENCE_ISSUER", "s3://"+u.bucket) // as on AWS, init now runs no store test
+		warns(warnings, "init", "--scope", u.url+"untested/")
+		warns(warnings, "init", "--workers", "--scope", u.url+"shared/")
 	}
 }
 

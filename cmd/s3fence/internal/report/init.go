@@ -271,6 +271,10 @@ func (in *Init) NoteVersions(bucket string, hasCounters bool) {
 	case hasCounters:
 		what = "each token, and each heartbeat of a lease whose holder may not delete versions,"
 	}
-	in.Notes = append(in.Notes, fmt.Sprintf("s3://%s keeps versions: %s leaves one; "+
-		"s3fence policy --lifecycle prints rules that remove the old ones", bucket, what))
+	note := fmt.Sprintf("s3://%s keeps versions: %s leaves one; s3fence policy --lifecycle prints rules that remove the old ones", bucket, what)
+	if in.Workers && hasCounters {
+		note += "; at 15 jobs a second, the counter still gains over a million versions a day, for which AWS throttles the bucket, " +
+			"so keep the counter of a busy scope in DynamoDB"
+	}
+	in.Notes = append(in.Notes, note)
 }
