@@ -37,7 +37,7 @@ func (o Options) bypassOptions(ctx context.Context, s *owner.Scope, given string
 // namedBypasses is how many objects an error names.
 const namedBypasses = 10
 
-// checkBypass returns an error if an object was written without s3fence, or if the role may not find that out. If the
+// checkBypass returns an error if an object was written without s3fence, or if the check is blocked. If the
 // work has failed anyway, it only logs that error.
 func (o *Owner) checkBypass(ctx context.Context, failed bool) error {
 	lost := o.gateway.Lost()
@@ -55,7 +55,7 @@ func (o *Owner) checkBypass(ctx context.Context, failed bool) error {
 		err = fmt.Errorf("written without s3fence (objects: %d): %s; write through the owner's client, because no other S3 client is guarded",
 			found.Count, strings.Join(found.URLs, ", "))
 	}
-	if found.Denied() {
+	if found.Blocked() {
 		err = errors.Join(err, found.Incomplete())
 	} else {
 		warn(found.Incomplete())

@@ -3,12 +3,17 @@
 package e2e
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
@@ -44,14 +49,15 @@ func TestHiddenPrefix(t *testing.T) {
 			{"run $OUT/ --check-bypass=false", "$DIRECT put $OUT x", 0, ""},
 			{mistake, "", 0, ""},
 			{checked, bypass, 1, incomplete},
-			{"run $OUT/ -q", bypass, 0, incomplete},
+			{"run $OUT/ -q", bypass, 1, incomplete},
 			{"rm --scope $OUT/ $OUT", "", 0, ""},
 			{checked, "s3fence ls $OUT/ | grep data", 0, ""},
 			{checked, bypass, 21, ""},
 		}},
 		"the job writes the key": {steps: []step{
 			{checked, "echo x | s3fence put - $OUT", 2, refusal},
-			{checked, "$JOB put $OUT x; $JOB put $OUT x", 0, ""},
+			{"run $OUT/", "$JOB put $OUT x; " + bypass, 1, incomplete},
+			{"run $OUT --check-bypass", "$JOB put $OUT x; $JOB put $OUT x", 0, ""},
 			{checked, "$JOB put $OUT x; $JOB put $OUT/a x", 1, incomplete},
 			{checked, "$JOB put $OUT x; echo x | s3fence put - $OUT/sub/a", 1, incomplete},
 		}},
@@ -76,7 +82,7 @@ func TestHiddenPrefix(t *testing.T) {
 			{"put --scope job --from-command $OUT -- echo x", "", 0, ""},
 			{"run --scope job --guard-s3 --check-bypass", "true", 0, "may hide"},
 			{"run $OUT --check-bypass", "true", 0, "may hide"},
-			{"run --scope job --guard-s3 --check-bypass", "$JOB put $OUT/a x; " + bypass, 1, incomplete},
+			{"run --scope job", "$JOB put $OUT/a x; " + bypass, 1, incomplete},
 			{checked, bypass, 1, incomplete},
 			{"run --scope job --guard-s3 --check-bypass", "$JOB put $OUT x; $JOB put ${OUT}2/a x", 0, ""},
 		}},
@@ -115,9 +121,9 @@ func TestHiddenPrefix(t *testing.T) {
 		}},
 		"a delete marker": {versioned: true, steps: []step{
 			{asFile, "", 0, ""},
-			{checked, "s3fence rm $OUT", 0, ""},
-			{checked, "$JOB put $OUT x; $JOB rm $OUT", 0, ""},
-			{checked, bypass, 1, incomplete},
+			{"run $OUT --check-bypass", "s3fence rm $OUT", 0, ""},
+			{"run $OUT/", "$JOB put $OUT x; $JOB rm $OUT", 1, incomplete},
+			{"run $OUT/", bypass, 1, incomplete},
 		}},
 		"a mirror under a delete marker": {versioned: true, steps: []step{
 			{"put --scope $OUT/ --from-command $OUT/data -- echo x", "", 0, ""},
@@ -163,6 +169,56 @@ func TestHiddenPrefix(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A hidden prefix fails every kind of job by default, until the user follows the page to which the error points.
+func TestHiddenPrefixFailsTheJob(t *testing.T) {
+	t.Parallel()
+	u := aUser(t)
+	client := serverstest.S3Client(u.minio)
+	file := u.url + "reports"
+	u.run(t, 0, "", "run", file+"/", "--", "true")
+	for _, key := range []string{"reports/data", "reports"} {
+		if _, err := client.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &u.bucket, Key: &key, Body: strings.NewReader("content of " + key)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const hidden = `may hide what is there, as it does on MinIO; see \\?"A hidden prefix\\?" in docs/reference/stores.md`
+	says := regexp.MustCompile(hidden).MatchString
+
+	u.run(t, 1, hidden, "run", "-q", file+"/", "--", "true")
+	u.run(t, 3, "warning: .*"+hidden, "run", file+"/", "--", "sh", "-c", "exit 3")
+
+	block := begin(t, nil, u.environ(), "serve", "--attached", "--json", "--lease", "--listen=127.0.0.1:0", "--scope", file+"/")
+	block.line(`{"op":"serve","outcome":"ready"`)
+	block.in.Close()
+	if said := block.end(1); !says(said) {
+		t.Errorf("a Python block ends with %s", said)
+	}
+
+	owner, err := s3fence.Own(t.Context(), client, file+"/", nil)
+	if err == nil {
+		err = owner.Finish(nil)
+	}
+	if !says(fmt.Sprint(err)) {
+		t.Errorf("a Go owner ends with %v", err)
+	}
+
+	u.run(t, 0, "^$", "run", "-q", file, "--", "true") // the fix for a job that owns only the file
+
+	page, err := os.ReadFile("../../docs/reference/stores.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	saved := filepath.Join(t.TempDir(), "saved")
+	recipe := regexp.MustCompile("(?s)### A hidden prefix.*?```sh\n(.*?)```").FindSubmatch(page)[1]
+	for command := range strings.SplitSeq(strings.NewReplacer("s3://bucket/", u.url, "reports.saved", saved).Replace(string(recipe)), "&&") {
+		u.run(t, 0, "", strings.Fields(command)[1:]...)
+	}
+	if got, err := os.ReadFile(saved); string(got) != "content of reports" {
+		t.Errorf("the saved object is %q: %v", got, err)
+	}
+	u.run(t, 0, "^content of reports/data$", "run", "-q", file+"/", "--", "s3fence", "cat", file+"/data")
 }
 
 // deleteVersionsOf deletes the versions and the delete markers of one key, without s3fence.

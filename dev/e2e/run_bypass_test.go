@@ -62,7 +62,7 @@ func TestRunNamesBypassedObjects(t *testing.T) {
 	// The scope owns the name of its folder too.
 	run(u, 21, named+u.url+"out\n", "$AROUND put $OUT x", "-q", "--check-bypass")
 	const hidden = "s3fence: the check .* is incomplete: the listing of .*\n$"
-	run(u, 0, "^"+hidden, "true", "-q")
+	run(u, 1, "^"+hidden, "true", "-q")
 	run(u, 21, "^"+named+u.url+"out\ns3fence: the check .* is incomplete", "$AROUND put $OUT y", "-q")
 }
 

@@ -251,21 +251,11 @@ func (c *BypassCheck) findAll(ctx context.Context, limit int) (n int64, urls []s
 		}
 	}
 	for _, p := range c.prefixes {
-		if p.since.IsZero() { // an outage at the job's start may be over
-			p.readClock(ctx, c.start)
+		cause := c.checkPrefix(ctx, p, found)
+		if err == nil || blocksCheck(cause) { // a warning about one prefix must not keep another from failing the job
+			err = cause
 		}
-		if p.err != nil {
-			err = cmp.Or(err, p.err)
-			continue
-		}
-		var namesake errgroup.Group
-		namesake.Go(func() error { return c.findFolderName(ctx, p, found) })
-		inFolder := c.find(ctx, p, found)
-		err = cmp.Or(err, inFolder, namesake.Wait())
-		if err == nil {
-			err = c.checkHidden(ctx, p)
-		}
-		if errors.Is(err, engine.ErrSilent) { // each further request would take as long
+		if errors.Is(cause, engine.ErrSilent) { // each further request would take as long
 			break
 		}
 	}
@@ -274,6 +264,22 @@ func (c *BypassCheck) findAll(ctx context.Context, limit int) (n int64, urls []s
 	}
 	slices.Sort(urls)
 	return n, urls, err
+}
+
+// checkPrefix calls found for the bypassing objects of one prefix. An error says why there may be more.
+func (c *BypassCheck) checkPrefix(ctx context.Context, p *guardedPrefix, found func(url string)) error {
+	if p.since.IsZero() { // an outage at the job's start may be over
+		p.readClock(ctx, c.start)
+	}
+	if p.err != nil {
+		return p.err
+	}
+	var namesake errgroup.Group
+	namesake.Go(func() error { return c.findFolderName(ctx, p, found) })
+	if err := cmp.Or(c.find(ctx, p, found), namesake.Wait()); err != nil {
+		return err
+	}
+	return c.checkHidden(ctx, p)
 }
 
 // showProgress calls Progress in the background, until stop is called.

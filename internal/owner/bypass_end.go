@@ -25,9 +25,11 @@ func (b Bypasses) Incomplete() error {
 	return fmt.Errorf("the check for writes that bypassed s3fence is incomplete: %w", b.Cause)
 }
 
-// Denied reports whether the check did not finish because the role lacks a permission. That fails the job, since every
-// later run would go unchecked too. Any other cause fails only a job with a complete check.
-func (b Bypasses) Denied() bool { return sdkerr.IsDenial(b.Cause) }
+// Blocked reports whether the check did not finish because the role lacks a permission, or because a prefix is hidden.
+// That fails the job, since every later run would go unchecked too. Any other cause fails only a job with a complete check.
+func (b Bypasses) Blocked() bool { return blocksCheck(b.Cause) }
+
+func blocksCheck(cause error) bool { return sdkerr.IsDenial(cause) || errors.Is(cause, errHidden) }
 
 var errCheckOutOfTime = errors.New("it ran out of time; raise the function's timeout")
 
@@ -49,7 +51,7 @@ func (c *BypassCheck) End(ctx context.Context, stopped bool, limit int) (b Bypas
 		defer cancel()
 	}
 	b.Count, b.URLs, b.Cause = c.findAll(ctx, limit)
-	if b.Cause != nil && !b.Denied() && errors.Is(context.Cause(ctx), errCheckOutOfTime) {
+	if b.Cause != nil && !b.Blocked() && errors.Is(context.Cause(ctx), errCheckOutOfTime) {
 		b.Cause = errCheckOutOfTime
 	}
 	return b

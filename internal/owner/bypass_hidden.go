@@ -12,7 +12,8 @@ import (
 
 // MinIO lists nothing under "out/" while the key "out" has an object, a tombstone or a delete marker. An
 // empty listing then proves nothing, unless the scope stands for that one file. Both cases look the same
-// in the store, so the check goes by how the user named the scope, and by what the job wrote.
+// in the store, so the check goes by how the user named the scope. Only if that leaves the question open does it go by
+// what the job wrote.
 
 // A WriteWatcher notes the guarded writes of other processes. A URL is that of an object, or of a prefix with its slash.
 type WriteWatcher interface {
@@ -56,7 +57,10 @@ func (c *BypassCheck) Observe(e gateway.Event) {
 	}
 }
 
-// checkHidden returns an error if the listing of p may have been empty only because the store hides p.
+// errHidden is part of the error for a hidden prefix.
+var errHidden = errors.New("may hide what is there, as it does on MinIO")
+
+// checkHidden returns [errHidden] if the listing of p may have been empty only because the store hides p.
 func (c *BypassCheck) checkHidden(ctx context.Context, p *guardedPrefix) error {
 	if !p.mayBeHidden || p.listed {
 		return nil
@@ -73,15 +77,14 @@ func (c *BypassCheck) checkHidden(ctx context.Context, p *guardedPrefix) error {
 	case info.Record != nil && info.Record.State == engine.Deleted:
 		what = "tombstone"
 	}
-	if c.wroteOnly(p, info) {
-		return nil
+	err = fmt.Errorf("the listing of %s is empty, but the %s %s %w; %s", p.url(), what, info.URL, errHidden, HiddenPrefixHelp)
+	if !p.mayBeFile || c.wroteUnder(p) {
+		return err
 	}
-	err = fmt.Errorf("the listing of %s is empty, but the %s %s may hide what is there, as it does on MinIO; %s", p.url(), what, info.URL, HiddenPrefixHelp)
-	if p.mayBeFile && !c.wroteUnder(p) {
+	if !c.wroteKey(p, info) {
 		c.Log.WarnContext(ctx, "ignore this if the scope is meant to own a single file there: "+err.Error())
-		return nil
 	}
-	return err
+	return nil
 }
 
 // HiddenPrefixHelp ends a message about a hidden prefix. It names no command, because the fix depends on the
@@ -93,11 +96,8 @@ func (c *BypassCheck) wroteUnder(p *guardedPrefix) bool {
 	return p.wroteUnder.Load() || c.commandWroteAt(p.url())
 }
 
-// wroteOnly reports whether the job has made a guarded write to the key that equals p, and none under p.
-func (c *BypassCheck) wroteOnly(p *guardedPrefix, key engine.Info) bool {
-	if c.wroteUnder(p) {
-		return false
-	}
+// wroteKey reports whether the job has made a guarded write to the key that equals p.
+func (c *BypassCheck) wroteKey(p *guardedPrefix, key engine.Info) bool {
 	if r := key.Record; r != nil { // it also shows the write of a process that was given only the token
 		return r.Issuer == p.token.Issuer() && r.Scope == p.token.Scope() && r.Number == p.token.Number()
 	}

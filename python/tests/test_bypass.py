@@ -51,21 +51,23 @@ if MINIO:  # the embedded store has no client but s3fence
     def test_hidden_prefix(bucket: str, caplog: pytest.LogCaptureFixture) -> None:
         """MinIO lists nothing under reports/ while the object reports exists."""
         file, own = f"s3://{bucket}/reports", boto3.Session().client("s3")
-        with s3fence.guard(file + "/", check_bypass=True) as owner:
+        hidden = f"incomplete: the listing of {file}/ is empty, but the object {file} may hide"
+        with pytest.raises(s3fence.Error, match=hidden), s3fence.guard(file + "/") as owner:
             owner.client().put_object(Bucket=bucket, Key="reports", Body=b"")
+        caplog.clear()
         with s3fence.guard(file, file=True, check_bypass=True):
             pass
         with s3fence.guard(file, check_bypass=True):
             pass
         assert not caplog.messages
 
-        hidden = f"incomplete: the listing of {file}/ is empty, but the object {file} may hide"
-        with pytest.raises(s3fence.Error, match=hidden), s3fence.guard(file + "/", check_bypass=True):
+        with pytest.raises(s3fence.Error, match=hidden), s3fence.guard(file + "/"):
             own.put_object(Bucket=bucket, Key="reports/data", Body=b"")
 
-        with s3fence.guard(file + "/") as owner:
-            owner.client().put_object(Bucket=bucket, Key="reports", Body=b"")
-            owner.client().put_object(Bucket=bucket, Key="reports/more", Body=b"")
+        # The block's own exception takes precedence.
+        caplog.clear()
+        with pytest.raises(ZeroDivisionError), s3fence.guard(file + "/"):
+            raise ZeroDivisionError
         assert hidden in caplog.text
 
 

@@ -173,9 +173,9 @@ def guard(
         wait: How long to wait if another owner holds the lease, in seconds or as a timedelta.
             With `deadline`, the default is half of the time until the block is cut off.
         options: Additional flags for `s3fence serve`, such as ["--ttl=10s"].
-        check_bypass: By default, a block that owns an exclusive scope ends with a check for objects that were
-            written without s3fence. True also checks shared scopes, and raises if the check can't finish. False
-            turns it off.
+        check_bypass: By default, a block ends with a check for objects that were
+            written without s3fence, and raises if the store denies the check or hides the prefix. True raises
+            whenever the check can't finish. False turns it off.
         take_over: Whether to seize the lease immediately, for example because its holder hangs.
         file: Whether `scope` names one object, new or existing. Its key is taken literally, and can't end in a slash.
         deadline: When the program will be killed: Lambda's context, or a timezone-aware datetime. A third of the
