@@ -58,8 +58,8 @@ func newBypassJSON(b owner.Bypasses) BypassJSON {
 }
 
 // sayBypassed names the objects even under -q, since nothing else shows that they are not protected.
-// For the same reason it says if there may be more.
-func sayBypassed(h *Host, j BypassJSON) {
+// For the same reason it says if there may be more, unless that is the error with which the run ends.
+func sayBypassed(h *Host, j BypassJSON, endsIncomplete bool) {
 	if h.out.JSON {
 		return
 	}
@@ -69,7 +69,7 @@ func sayBypassed(h *Host, j BypassJSON) {
 	if j.Bypassed > shownFindings {
 		fmt.Fprintf(h.out.Stderr, "s3fence: and %d more; --json lists up to %d\n", j.Bypassed-shownFindings, maxFindings)
 	}
-	if j.Incomplete != "" && h.out.Quiet { // otherwise a warning says so
+	if j.Incomplete != "" && h.out.Quiet && !endsIncomplete { // otherwise a warning says so
 		fmt.Fprintf(h.out.Stderr, "s3fence: the check for writes that bypassed s3fence is incomplete: %s\n", console.Printable(j.Incomplete))
 	}
 }
