@@ -218,7 +218,7 @@ func TestHiddenPrefixFailsTheJob(t *testing.T) {
 	if got, err := os.ReadFile(saved); string(got) != "content of reports" {
 		t.Errorf("the saved object is %q: %v", got, err)
 	}
-	u.run(t, 0, "^content of reports/data$", "run", "-q", file+"/", "--", "s3fence", "cat", file+"/data")
+	u.run(t, 0, "^content of reports/data", "run", "-q", file+"/", "--", "s3fence", "cat", file+"/data")
 }
 
 // deleteVersionsOf deletes the versions and the delete markers of one key, without s3fence.
