@@ -130,13 +130,14 @@ func (s *sharedInit) removeTombstones(ctx context.Context) error {
 	for _, p := range places {
 		o := p.g.Options()
 		o.AwaitKeys = true
-		joined, err := engine.New(p.g.Store(), &o).JoinWorkers(s.iss, s.result.Fence)
+		g := engine.New(p.g.Store(), &o)
+		joined, err := g.JoinWorkers(s.iss, s.result.Fence)
 		if err != nil {
 			return err
 		}
 		n, err := tombstone.Sweep(ctx, p.g, p.prefix, tombstone.Any, joined.RemoveTombstone)
 		s.result.Tombstones += n
-		if err != nil {
+		if err := errors.Join(err, g.Release(ctx)); err != nil {
 			return err
 		}
 	}

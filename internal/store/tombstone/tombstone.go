@@ -42,7 +42,7 @@ func Sweep(
 	// On MinIO a tombstone hides the objects whose prefix is its key, so each pass may uncover more.
 	for before := int64(-1); before != removed; {
 		before = removed
-		for r, err := range pool.Run(ctx, atOnce, Keys(ctx, g, prefix, ours), always, do) {
+		for r, err := range pool.Run(ctx, 0, Keys(ctx, g, prefix, ours), always, do) {
 			if err := errors.Join(r.err, err); err != nil {
 				return removed, err
 			}
