@@ -26,9 +26,12 @@ func (g *Guard) stagingKey(id WriteID) string {
 }
 
 // staged returns req for a staging key. The storage class applies only to the copy: an archived
-// object can't be copied, and the other cold classes bill for 30 days or more.
+// object can't be copied, and the other cold classes bill for 30 days or more. So do the ACL and the tags,
+// which could expose content that is never committed, and need permissions of their own.
 func staged(req UploadRequest) UploadRequest {
 	req.Headers.StorageClass = ""
+	req.Headers.ACL = ""
+	req.Tags = nil
 	return req
 }
 

@@ -43,6 +43,8 @@ func TestStagedBytesKeepTheirEncryption(t *testing.T) {
 	want := UploadRequest{SSE: "aws:kms", SSEKMSKeyID: "key", Checksum: "CRC32C"}
 	req := want
 	req.Headers.StorageClass = "GLACIER"
+	req.Headers.ACL = "public-read"
+	req.Tags = map[string]string{"public": "yes"}
 	if got := staged(req); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v", got)
 	}
