@@ -176,8 +176,8 @@ func TestSettleInterruptedClaim(t *testing.T) {
 	}{{1, 1, true, engine.AlreadyApplied}, {2, 2, false, engine.Claimed}, {3, 4, false, engine.Claimed}} {
 		p := faulty.Proxy(t, m.URL)
 		held := p.Hold(faultproxy.Rule{Method: http.MethodPut, Key: engine.ScopeFenceKey("", first.Scope()), Fault: faultproxy.Fault{Kind: faultproxy.Hold}})
-		if code, said := interruptAt(t, m, p, held, claim(tt.interrupted)...)(); code != 130 {
-			t.Fatalf("%+v: exit code %d, want 130\n%s", tt, code, said)
+		if code, said := interruptAt(t, m, p, held, claim(tt.interrupted)...)(); code != 16 {
+			t.Fatalf("%+v: exit code %d, want 16\n%s", tt, code, said)
 		}
 		if tt.arrivesFirst {
 			letArrive(t, p, held)
