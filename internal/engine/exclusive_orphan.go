@@ -41,13 +41,19 @@ const (
 
 // isOrphan reports whether obj, the object at key, is an orphan for a writer. It fails only if ctx ends.
 func (g *Guard) isOrphan(ctx context.Context, by writer, key string, obj Object) (bool, error) {
+	_, orphan, err := g.lookUpOrphan(ctx, by, key, obj)
+	return orphan, err
+}
+
+// lookUpOrphan is [Guard.isOrphan], and also returns the fences that it has found of the object's scope.
+func (g *Guard) lookUpOrphan(ctx context.Context, by writer, key string, obj Object) (_ []otherFence, orphan bool, _ error) {
 	r, err := ParseRecord(obj.Metadata[RecordKey])
 	if foreign := err == nil && !sameCounter(r, recordOf(by.tok)); !foreign {
-		return false, nil
+		return nil, false, nil
 	}
 	parent := ParentScope(r.Scope)
 	if by.shared && cmp.Or(parent, r.Scope) == by.tok.Scope() { // the writer's own fence admits no other counter
-		return true, nil
+		return nil, true, nil
 	}
 
 	_, ofURL := scopename.Bucket(r.Scope)
@@ -58,12 +64,12 @@ func (g *Guard) isOrphan(ctx context.Context, by writer, key string, obj Object)
 		}
 		return l.orphans(r, key, unconverted)
 	}
-	lookup, err := g.lookUp(ctx, otherScope{r.Scope, r.Issuer, by.tok}, orphans)
+	lookup, err := g.lookUp(ctx, otherScope{name: r.Scope, issuer: r.Issuer, by: by.tok, deleted: r.State == Deleted}, orphans)
 	// A derived scope ends with its parent. But a scope with a fence of its own may have such a name too.
 	if derived := parent != "" && len(lookup.fences) == 0; err == nil && derived && (!by.shared || !lookup.unread) {
-		lookup, err = g.lookUp(ctx, otherScope{name: parent, by: by.tok}, orphans)
+		lookup, err = g.lookUp(ctx, otherScope{name: parent, by: by.tok, deleted: r.State == Deleted}, orphans)
 	}
-	return err == nil && orphans(lookup), err
+	return lookup.fences, err == nil && orphans(lookup), err
 }
 
 // lookUp returns the fences of a scope. It reuses an earlier result for longer if that has the object as an orphan.
@@ -107,6 +113,9 @@ func (g *Guard) searchOtherScope(ctx context.Context, scope otherScope) lookupRe
 			fences = append(fences, *f)
 		}
 	}
+	if len(fences) == 0 && scope.deleted && !scope.ambiguous() {
+		fences = g.signedFences(ctx, scope)
+	}
 	if unread != nil {
 		g.log.DebugContext(ctx, "the fence of another scope can't be read", "scope", scope.name, "error", unread)
 		if scope.ambiguous() {
@@ -141,6 +150,24 @@ func (g *Guard) signedHomes(ctx context.Context, scope otherScope) (homes []stri
 	return homes, nil
 }
 
+// signedFences returns the fences of a converted scope that are under other roots, and have a sign for any prefix in the Guard's bucket.
+// Only they can show that the conversion has left out a tombstone's key. What can't be read shows nothing.
+func (g *Guard) signedFences(ctx context.Context, scope otherScope) (fences []otherFence) {
+	top, err := g.under(ctx, g.store.URL(""))
+	if err != nil {
+		return nil
+	}
+	for sign, err := range top.readSigns(ctx, []string{top.Home()}) {
+		if err != nil || sign.Scope != scope.name {
+			continue
+		}
+		if f, _ := g.readOther(ctx, scope, sign.Home); f != nil && f.exclusive {
+			fences = append(fences, *f)
+		}
+	}
+	return fences
+}
+
 // readOther reads the fence under home. If the fence may belong to scope, it returns which keys that
 // scope can write.
 func (g *Guard) readOther(ctx context.Context, scope otherScope, home string) (*otherFence, error) {
@@ -155,7 +182,7 @@ func (g *Guard) readOther(ctx context.Context, scope otherScope, home string) (*
 	if err != nil || !scope.mayHave(s) {
 		return nil, err
 	}
-	f := &otherFence{ambiguous: scope.ambiguous(), exclusive: s.Exclusive != nil}
+	f := &otherFence{ambiguous: scope.ambiguous(), exclusive: s.Exclusive != nil, at: there, current: s.Exclusive}
 	ended := IsLeft(s.Claim) && s.Waiting == nil
 	// An unconverted scope without a root has a fence in each bucket, which stops its writes to that bucket only.
 	ofOtherBucket := home == scopename.Top(home) && home != g.store.URL("")
@@ -185,7 +212,7 @@ func (g *Guard) behindSignpost(ctx context.Context, scope otherScope, home strin
 		if f == nil || scope.ambiguous() || !scope.mayHave(ScopeState{Issuer: f.Issuer, Claim: f.Claim(), Exclusive: f}) {
 			continue
 		}
-		other := &otherFence{exclusive: true}
+		other := &otherFence{exclusive: true, at: found.at, current: f}
 		for _, url := range f.Owns {
 			if prefix, here := strings.CutPrefix(url, g.store.URL("")); here && !f.gaveBack() {
 				other.prefixes = append(other.prefixes, prefix)

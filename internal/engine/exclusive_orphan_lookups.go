@@ -45,6 +45,8 @@ type otherScope struct {
 	// issuer is zero for the parent of a derived scope, whose records don't show it.
 	issuer IssuerID
 	by     Token
+	// deleted says that the record is a tombstone's.
+	deleted bool
 }
 
 // ambiguous reports whether the record could belong to several scopes. All numbered scopes have the
@@ -70,6 +72,9 @@ type otherFence struct {
 	// kind of scope.
 	ambiguous, exclusive bool
 	owners               []int64
+	// at is the Guard of the fence's root. current is the fence, unless that has the old format.
+	at      *Guard
+	current *ExclusiveScope
 }
 
 // mayWrite reports whether the scope of any of the fences may be able to write key.

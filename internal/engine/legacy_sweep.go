@@ -4,6 +4,7 @@ package engine
 // tombstones, and those of another scope if they count as unfenced.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,6 +63,7 @@ func (g *Guard) MayRemoveTombstone(ctx context.Context, f *ExclusiveScope, key s
 }
 
 // mayReplace reports whether the scope with the fence f owns key, and the tombstone obj there is its own or an orphan.
+// An orphan still stops the old writers' creates, so mayReplace first waits until the conversion of their scope has outlasted those.
 func (g *Guard) mayReplace(ctx context.Context, f *ExclusiveScope, key string, obj Object) (bool, error) {
 	by := writer{tok: partialToken(f.Issuer, f.Scope, 0, f.Home()), shared: f.Workers}
 	r, _ := ParseRecord(obj.Metadata[RecordKey]) // a tombstone's is intact
@@ -71,7 +73,28 @@ func (g *Guard) mayReplace(ctx context.Context, f *ExclusiveScope, key string, o
 	case sameCounter(r, recordOf(by.tok)):
 		return true, nil
 	}
-	return g.isOrphan(ctx, by, key, obj)
+	fences, orphan, err := g.lookUpOrphan(ctx, by, key, obj)
+	if !orphan {
+		return false, err
+	}
+	for _, other := range fences {
+		if err := other.awaitQuiet(ctx); err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// awaitQuiet waits until the Quiet of the fence has passed.
+func (o otherFence) awaitQuiet(ctx context.Context) error {
+	if o.current == nil { // its scope was left, and the wait is over
+		return nil
+	}
+	h, err := o.at.holderOf(o.at.Home(), o.current.Scope)
+	if err != nil {
+		return err
+	}
+	return h.awaitDate(ctx, cmp.Or(h.last(), o.current), o.current.Quiet)
 }
 
 // RemoveTombstone deletes the object at key if it is a tombstone that tok may replace, and reports whether it did. tok is that of an
@@ -82,6 +105,9 @@ func (g *Guard) RemoveTombstone(ctx context.Context, f *ExclusiveScope, tok Toke
 	}
 	obj, found, err := g.headTombstone(ctx, key)
 	if !found {
+		return false, err
+	}
+	if may, err := g.mayReplace(ctx, f, key, obj); !may {
 		return false, err
 	}
 	return g.deleteTombstone(ctx, tok, key, obj, &bodilessSender{do: sendDelete})
@@ -120,6 +146,9 @@ func (s *SharedScope) RemoveTombstone(ctx context.Context, key string) (removed 
 
 	if !s.admitsKey(ctx, s.Fence(), key) {
 		return s.removeRefused(ctx, key)
+	}
+	if may, err := s.g.mayReplace(ctx, s.Fence(), key, obj); !may {
+		return false, err
 	}
 
 	r, _ := ParseRecord(obj.Metadata[RecordKey]) // a tombstone's is intact

@@ -4,13 +4,13 @@ package engine
 // has the delete's fence record. This file recognises tombstones.
 
 import (
-	"bytes"
 	"context"
 	"crypto/md5"
 	"errors"
 	"fmt"
 	"io"
 	"math"
+	"regexp"
 	"strings"
 )
 
@@ -48,15 +48,21 @@ func (g *Guard) headTombstone(ctx context.Context, key string) (obj Object, foun
 	return obj, found, err
 }
 
+// ErrUnreadableTombstone is part of the error for an object that has a tombstone's metadata, but whose content the store withholds.
+var ErrUnreadableTombstone = errors.New("it may be a tombstone, but can't be read")
+
+// anyTombstone matches the body of any tombstone. An adoption has changed a tombstone's record, but not its body.
+var anyTombstone = regexp.MustCompile(
+	`^\{"s3fence_tombstone":1,"scope":"[^"]+","issuer":"[0-9a-f]+","token":[0-9]+,"sequence":[0-9]+,"write_id":"[0-9a-f]+"\}\n$`)
+
 // isTombstone is the check that precedes every removal of a tombstone. A client that keeps the metadata may have overwritten
 // one with real content, even of the same size. So it reads the body, unless the ETag is the MD5 of a tombstone's.
 func (g *Guard) isTombstone(ctx context.Context, key string, obj Object) (bool, error) {
 	r, damaged := ParseRecord(obj.Metadata[RecordKey])
-	if damaged != nil || r.State != Deleted || obj.Size != tombstoneSize(r) {
+	if damaged != nil || r.State != Deleted || !MayBeTombstone(obj.Size) {
 		return false, nil //nolint:nilerr // it is no tombstone
 	}
-	want := tombstoneBody(r)
-	if normalETag(obj.ETag) == fmt.Sprintf("%x", md5.Sum(want)) {
+	if normalETag(obj.ETag) == fmt.Sprintf("%x", md5.Sum(tombstoneBody(r))) {
 		return true, nil
 	}
 
@@ -67,11 +73,14 @@ func (g *Guard) isTombstone(ctx context.Context, key string, obj Object) (bool, 
 			return err
 		}
 		defer content.Close()
-		body, err = io.ReadAll(io.LimitReader(content, obj.Size+1))
+		body, err = io.ReadAll(io.LimitReader(content, largestTombstone+1))
 		return err
 	})
-	if err != nil && !errors.Is(err, ErrNotFound) {
-		return false, fmt.Errorf("find out whether %s is a tombstone: %w", g.store.URL(key), err)
+	switch {
+	case err == nil, errors.Is(err, ErrNotFound):
+		return anyTombstone.Match(body), nil
+	case isFinalAnswer(err):
+		return false, fmt.Errorf("%s: %w; make it readable, for example by restoring it from the archive: %w", g.store.URL(key), ErrUnreadableTombstone, err)
 	}
-	return bytes.Equal(body, want), nil
+	return false, fmt.Errorf("find out whether %s is a tombstone: %w", g.store.URL(key), err)
 }

@@ -58,7 +58,7 @@ func (g *Guard) under(ctx context.Context, url string) (_ *Guard, err error) {
 	}
 	return New(store, &Options{
 		Root: strings.TrimPrefix(url, top), Logger: g.options.Logger, MaxAttempts: g.options.MaxAttempts, Backoff: g.options.Backoff, Rand: g.options.Rand,
-		FenceIndex: g.options.FenceIndex,
+		FenceIndex: g.options.FenceIndex, Waiting: g.options.Waiting, NoWait: g.options.NoWait,
 	}), nil
 }
 

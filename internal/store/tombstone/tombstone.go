@@ -55,6 +55,7 @@ func Sweep(
 }
 
 // Keys yields the keys of the tombstones under prefix whose fence records satisfy ours. It omits an object that has other content.
+// The error for an unreadable one comes last, so that it does not keep the others from being removed.
 func Keys(ctx context.Context, g *engine.Guard, prefix string, ours func(engine.Record) bool) iter.Seq2[string, error] {
 	// If the listing has no fence records, only objects of a tombstone's size get a HEAD request.
 	listed := func(yield func(engine.Info, error) bool) {
@@ -87,10 +88,17 @@ func Keys(ctx context.Context, g *engine.Guard, prefix string, ours func(engine.
 		return o
 	}
 	return func(yield func(string, error) bool) {
+		var unreadable seen
 		for o, err := range pool.Run(ctx, atOnce, listed, always, check) {
-			if err = errors.Join(err, o.err); (err != nil || o.found) && !yield(o.key, err) {
+			switch err = errors.Join(err, o.err); {
+			case errors.Is(err, engine.ErrUnreadableTombstone):
+				unreadable = o
+			case (err != nil || o.found) && !yield(o.key, err):
 				return
 			}
+		}
+		if unreadable.err != nil {
+			yield(unreadable.key, unreadable.err)
 		}
 	}
 }
