@@ -17,7 +17,10 @@ import (
 	"sync"
 )
 
-// held has one accepted connection of each listener. The system chooses no port that such a connection occupies.
+// held has both ends of one connection to each listener. The system chooses no port that such a connection occupies.
+//
+// If the client's end were closed, a Guard that keeps dialling the port would sooner or later dial from that end's port. That
+// resets the accepted end, and frees the port.
 var held struct {
 	sync.Mutex
 	conns []net.Conn
@@ -25,8 +28,7 @@ var held struct {
 
 // Listen listens on a free port of 127.0.0.1. Once the listener is closed, connections to that port are refused.
 func Listen() (net.Listener, error) {
-	config := net.ListenConfig{KeepAlive: -1} // a probe would find the peer gone, and free the port
-	l, err := config.Listen(context.Background(), "tcp4", "127.0.0.1:0")
+	l, err := new(net.ListenConfig).Listen(context.Background(), "tcp4", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
@@ -42,12 +44,12 @@ func holdPort(l net.Listener) error {
 		return err
 	}
 	accepted, err := l.Accept()
-	if err := errors.Join(err, client.Close()); err != nil {
-		return err
+	if err != nil {
+		return errors.Join(err, client.Close())
 	}
 	held.Lock()
 	defer held.Unlock()
-	held.conns = append(held.conns, accepted)
+	held.conns = append(held.conns, client, accepted)
 	return nil
 }
 
