@@ -888,6 +888,7 @@ func TestLibraryNamesNoCommand(t *testing.T) {
 		"internal/engine/send_multipart.go":  "the same",
 		"internal/storetest/probe/silent.go": "the same",
 		"s3store/errors.go":                  "only the flag of run helps a program that run has put behind its gateway",
+		"s3store/profile.go":                 "only the command tests a store",
 		"internal/engine/cure.go":            "only the command creates or converts a scope",
 		"internal/engine/legacy_fence.go":    "the same",
 		"internal/engine/workers_open.go":    "the same",
