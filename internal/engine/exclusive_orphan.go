@@ -207,9 +207,9 @@ func (g *Guard) readOther(ctx context.Context, scope otherScope, home string) (*
 // behindSignpost is [Guard.readOther] for the fence to which the signpost under home leads. A signpost admits nobody, so the result is
 // nil if that fence can't be read.
 func (g *Guard) behindSignpost(ctx context.Context, scope otherScope, home string) *otherFence {
-	for found := range g.followSignposts(ctx, scope.name, home) {
+	for found, err := range g.followSignposts(ctx, scope.name, home) {
 		f := found.fence
-		if f == nil || scope.ambiguous() || !scope.mayHave(ScopeState{Issuer: f.Issuer, Claim: f.Claim(), Exclusive: f}) {
+		if err != nil || f == nil || scope.ambiguous() || !scope.mayHave(ScopeState{Issuer: f.Issuer, Claim: f.Claim(), Exclusive: f}) {
 			continue
 		}
 		other := &otherFence{exclusive: true, at: found.at, current: f}
