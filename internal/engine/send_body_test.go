@@ -36,6 +36,13 @@ func uploadForms(t *testing.T) []uploadForm {
 	}
 }
 
+// unstaging returns a store that completes an upload after a change, so that a stream goes directly to its key.
+func unstaging() *mems3.Store {
+	m := mems3.New()
+	m.Bucket.CompletesAfterChange = true
+	return m
+}
+
 func TestUploadInParts(t *testing.T) {
 	sizes := []int{0, 1, 6*mib - 1, 6 * mib, 8*mib + 1, 8 * mib, 16 * mib, 24*mib + 3}
 	if testing.Short() {
@@ -136,7 +143,7 @@ func TestUploadCompletion(t *testing.T) {
 				}, true},
 		} {
 			t.Run(f.name+" "+tt.name, func(t *testing.T) {
-				m := mems3.New()
+				m := unstaging()
 				parts := 0
 				tt.hook(m)
 				before := m.Before
@@ -285,7 +292,7 @@ func TestUploadBrokenBody(t *testing.T) {
 
 func TestUploadCanceled(t *testing.T) {
 	for _, op := range []string{"create-upload", "upload-part", "complete"} {
-		m := mems3.New()
+		m := unstaging()
 		ctx, cancel := context.WithCancel(t.Context())
 		m.Before = func(o, _ string) error {
 			if o == op {
@@ -320,7 +327,7 @@ func TestUploadGrows(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left out: moves 10 GB through memory")
 	}
-	s := &counting{Store: mems3.New()}
+	s := &counting{Store: unstaging()}
 	const size = 903 * 6 * mib // the random parts have 5 to 6 MiB
 	res, err := newGuard(s).PutStream(t.Context(), token(t, 5), "k", io.LimitReader(zeros{}, size), &engine.PutOptions{PartSize: engine.MinPart})
 	if err != nil || res.Bytes != size {
@@ -413,7 +420,7 @@ func TestUploadOfAllThatFits(t *testing.T) {
 			}
 			return size
 		}
-		s := &sizing{counting{Store: mems3.New()}}
+		s := &sizing{counting{Store: unstaging()}}
 		var size int64
 		for n := range seen {
 			size += grown(n)
@@ -572,7 +579,7 @@ func TestUploadChecksum(t *testing.T) {
 		{"rejected without, too", func(engine.UploadRequest) error { return engine.ErrRejected }, []string{"CRC32C", "", "CRC32C", ""}, engine.ErrRejected},
 	} {
 		for _, f := range uploadForms(t) {
-			m := &asked{Store: mems3.New(), refuse: tt.refuse}
+			m := &asked{Store: unstaging(), refuse: tt.refuse}
 			g := newGuard(m)
 			for _, key := range []string{"one", "two"} {
 				if _, err := f.put(g, token(t, 5), key, b, nil); !errors.Is(err, tt.err) || err == nil && m.Body(key) != string(b) {

@@ -39,7 +39,7 @@ func TestSaltWithEveryPartSize(t *testing.T) {
 					continue
 				}
 				cut := func(random fixedRandom) int64 {
-					s := &sizing{counting{Store: mems3.New()}}
+					s := &sizing{counting{Store: unstaging()}}
 					s.Overwrite("k", "old", nil)
 					g := sharing(s, engine.Options{Rand: random})
 					o := &engine.PutOptions{PartSize: partSize, WriteID: engine.WriteID{1}}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // An upload may take any time, since only its completion has a time limit.
@@ -24,7 +23,7 @@ func TestSlowUploadIsSentOnce(t *testing.T) {
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			m, uploads := mems3.New(), 0
+			m, uploads := unstaging(), 0
 			m.Overwrite("source", large, nil)
 			m.Before = func(op, _ string) error {
 				switch op {
