@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"slices"
 	"syscall"
 	"testing"
 )
@@ -27,6 +28,26 @@ func TestPortsAreNotReused(t *testing.T) {
 		if _, err := net.Dial("tcp4", address); !errors.Is(err, syscall.ECONNREFUSED) {
 			t.Fatalf("a connection to the closed %s: %v", address, err)
 		}
+	}
+}
+
+// While the client's end is open, no other client can dial from its port, which would reset the connection that holds the server's.
+func TestPortIsHeldFromBothEnds(t *testing.T) {
+	l, err := Listen()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+	held.Lock()
+	defer held.Unlock()
+	i := slices.IndexFunc(held.conns, func(c net.Conn) bool { return c.RemoteAddr().String() == l.Addr().String() })
+	if i < 0 {
+		t.Fatal("the client's end is not held")
+	}
+	if _, err := held.conns[i].Write([]byte{1}); err != nil {
+		t.Error(err)
 	}
 }
 
