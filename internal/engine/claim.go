@@ -5,10 +5,6 @@ import (
 	"errors"
 )
 
-// ErrClaimUnconfirmed is part of the error of a call whose claim got no final response. The call has written no object,
-// but it may have fenced out the previous owner, and used up its number.
-var ErrClaimUnconfirmed = errors.New("the scope may have been claimed")
-
 // ClaimOptions configure a Claim.
 type ClaimOptions struct {
 	// DryRun reports what would happen, without writing.

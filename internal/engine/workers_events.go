@@ -1,14 +1,75 @@
 package engine
 
-// This file keeps the events of a FIFO group in order across a repair.
+// This file gives the events of a shared scope their tokens, and keeps those of a FIFO group in order across a repair.
 
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 
 	"github.com/s3fence/s3fence/internal/base/rules"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 )
+
+// urlEventPrefix begins the id under which the token of an event is recorded in a URL scope. It is part of the stored format.
+const urlEventPrefix = "1 "
+
+// IssueFor returns the token of an event. After a call of forget, the event's next delivery takes a new one. An event from before
+// a repair counts as new, because the floor would refuse its token for ever. An event that a claim had fenced out before the scope was
+// converted keeps its token.
+//
+// The error is [ErrUnsupported] if the scope's counter is in a bucket, which records no events.
+func (s *SharedScope) IssueFor(ctx context.Context, event string) (tok Token, forget func(context.Context) error, err error) {
+	return s.IssueInGroup(ctx, event, nil)
+}
+
+// IssueInGroup is [SharedScope.IssueFor] for the next event of a group, which may be nil.
+func (s *SharedScope) IssueInGroup(ctx context.Context, event string, group *EventGroup) (tok Token, forget func(context.Context) error, err error) {
+	events, ok := s.counter.(EventIssuer)
+	switch {
+	case event == "":
+		return tok, nil, invalid("an event of scope %s has no id", s.Name())
+	case !ok:
+		return tok, nil, fmt.Errorf("%w: scope %s keeps its counter in a bucket, which can't record the tokens of events: "+
+			"use a handler of S3 changes or a job without an event, or create a scope with a DynamoDB table", ErrUnsupported, s.Name())
+	}
+	if _, ofURL := scopename.Bucket(s.Name()); ofURL {
+		event = urlEventPrefix + event
+	}
+
+	tok, err = s.g.issuing(ctx, s.Name(), func(ctx context.Context) (Token, error) {
+		return group.issue(ctx, s, func(ctx context.Context) (Token, error) { return s.record(ctx, events, event) })
+	})
+	return tok, func(ctx context.Context) error { return s.table.ForgetEvent(ctx, tok, event) }, err
+}
+
+// record returns the recorded token of an event. It records a new one if there is none, or if that is from before a repair.
+func (s *SharedScope) record(ctx context.Context, events EventIssuer, event string) (Token, error) {
+	f := s.Fence()
+	if r := s.rollback.Load(); r != nil {
+		return Token{}, r.refusal
+	}
+	recorded, err := events.IssueFor(ctx, f.Scope, event)
+	switch {
+	case err != nil || recorded.Number() >= f.Number:
+		return s.take(f, func() (Token, error) { return recorded, err })
+	case !f.repairedSince(recorded):
+		return recorded, nil // its writes are refused
+	}
+	return s.take(f, func() (Token, error) {
+		if err := s.table.ForgetEvent(ctx, recorded, event); err != nil {
+			return Token{}, err
+		}
+		return events.IssueFor(ctx, f.Scope, event)
+	})
+}
+
+// repairedSince reports whether tok is below the floor of a repair, and not just below the claim that a conversion has carried.
+func (s *ExclusiveScope) repairedSince(tok Token) bool {
+	converted := s.Number == s.carried && tok.Issuer() == s.Issuer
+	return tok.Number() < s.Number && !converted
+}
 
 // An EventGroup has the events of one batch that must stay in order, and may be redelivered together. The zero value is empty.
 //
