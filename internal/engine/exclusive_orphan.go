@@ -182,7 +182,7 @@ func (g *Guard) readOther(ctx context.Context, scope otherScope, home string) (*
 	if err != nil || !scope.mayHave(s) {
 		return nil, err
 	}
-	f := &otherFence{ambiguous: scope.ambiguous(), exclusive: s.Exclusive != nil, at: there, current: s.Exclusive}
+	f := &otherFence{ambiguous: scope.ambiguous(), exclusive: s.Exclusive != nil, current: s.Exclusive}
 	ended := IsLeft(s.Claim) && s.Waiting == nil
 	// An unconverted scope without a root has a fence in each bucket, which stops its writes to that bucket only.
 	ofOtherBucket := home == scopename.Top(home) && home != g.store.URL("")
@@ -212,7 +212,7 @@ func (g *Guard) behindSignpost(ctx context.Context, scope otherScope, home strin
 		if err != nil || f == nil || scope.ambiguous() || !scope.mayHave(ScopeState{Issuer: f.Issuer, Claim: f.Claim(), Exclusive: f}) {
 			continue
 		}
-		other := &otherFence{exclusive: true, at: found.at, current: f}
+		other := &otherFence{exclusive: true, current: f}
 		for _, url := range f.Owns {
 			if prefix, here := strings.CutPrefix(url, g.store.URL("")); here && !f.gaveBack() {
 				other.prefixes = append(other.prefixes, prefix)

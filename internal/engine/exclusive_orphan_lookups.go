@@ -72,8 +72,7 @@ type otherFence struct {
 	// kind of scope.
 	ambiguous, exclusive bool
 	owners               []int64
-	// at is the Guard of the fence's root. current is the fence, unless that has the old format.
-	at      *Guard
+	// current is the fence, unless that has the old format.
 	current *ExclusiveScope
 }
 

@@ -4,7 +4,6 @@ package engine
 // tombstones, and those of another scope if they count as unfenced.
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -78,23 +77,30 @@ func (g *Guard) mayReplace(ctx context.Context, f *ExclusiveScope, key string, o
 		return false, err
 	}
 	for _, other := range fences {
-		if err := other.awaitQuiet(ctx); err != nil {
+		if err := g.awaitOthersQuiet(ctx, other.current); err != nil {
 			return false, err
 		}
 	}
 	return true, nil
 }
 
-// awaitQuiet waits until the Quiet of the fence has passed.
-func (o otherFence) awaitQuiet(ctx context.Context) error {
-	if o.current == nil { // its scope was left, and the wait is over
+// awaitOthersQuiet waits until the Quiet of another scope's fence has passed. f is nil if that scope was left, and its wait is over.
+func (g *Guard) awaitOthersQuiet(ctx context.Context, f *ExclusiveScope) error {
+	if f == nil || f.Date.After(f.Quiet) {
 		return nil
 	}
-	h, err := o.at.holderOf(o.at.Home(), o.current.Scope)
+	there, err := g.under(ctx, f.Home())
 	if err != nil {
 		return err
 	}
-	return h.awaitDate(ctx, cmp.Or(h.last(), o.current), o.current.Quiet)
+	h, err := there.holderOf(f.Home(), f.Scope)
+	if err != nil {
+		return err
+	}
+	if f, err = h.read(ctx); err != nil { // f may be a minute old
+		return err
+	}
+	return h.awaitDate(ctx, f, f.Quiet)
 }
 
 // RemoveTombstone deletes the object at key if it is a tombstone that tok may replace, and reports whether it did. tok is that of an
